@@ -8,7 +8,7 @@
 #define STALE_MS (INT64_C(7) * 24 * 3600 * 1000)
 #define SEARCH_MS 60000
 /* A message that was queued for weeks is old when it arrives. Consumers and
- * neighbors have this long to get it. */
+ * neighbors have this long to get it, or a week while the store spares it. */
 #define GRACE_MS 600000
 #define NOT_STALE INT64_MAX
 
@@ -26,6 +26,9 @@ static int64_t stale_date(const struct step *s, const struct origin *r)
 
 	if (e == NULL || s->now - e->came.at_ms < GRACE_MS ||
 	    (r->own && e->v.last > r->acked))
+		return NOT_STALE;
+	if (s->now - e->came.at_ms < STALE_MS &&
+	    store_is_recent(&s->g->store, e, e->v.last, NULL))
 		return NOT_STALE;
 	last = (struct slice){ e->v.batch, e->v.last, e->v.last };
 	ms = ages_existed(s->g, s->now, &last, e->came.at_ms);

@@ -206,6 +206,9 @@ void store_acknowledge(struct store *s, struct origin *run, uint64_t seq)
 		count_unacked(s, run, v, -1);
 	}
 	run->acked = seq;
+	if (run->held_oldest != NULL && s->unqueued != NULL &&
+	    run->held_oldest->place < s->unqueued->place)
+		s->unqueued = run->held_oldest;
 	unsaved_note_run(&s->unsaved, run);
 }
 
@@ -324,6 +327,8 @@ static void remove_entry(struct store *s, struct stored *e)
 	struct origin *run = e->run;
 
 	run->held_oldest = e->newer;
+	if (s->unqueued == e)
+		s->unqueued = e->next;
 	if (s->unnamed == e)
 		s->unnamed = e->next;
 	if (s->unsaved.next == e)
@@ -381,10 +386,9 @@ static void drop_oldest(struct store *s, struct origin *run, uint64_t n)
 		e->v.first += n;
 		shrink(s, e);
 	}
+	heap_down(s, run->heap_pos, run);
 	if (run->held_oldest == NULL)
 		heap_remove(s, run);
-	else
-		heap_down(s, run->heap_pos, run);
 }
 
 static bool has_one(const struct origin *run)
@@ -460,10 +464,50 @@ static bool may_evict(const struct store *s)
 					   : s->count > 0;
 }
 
+/* The spared half advances in steps of a sixteenth of the store. Otherwise a
+ * flood would stay at its edge, where nothing can be evicted in bulk. */
+static bool within_half(uint64_t from, uint64_t to, uint64_t max)
+{
+	return to - to % (max / 16 + 1) <= from + max / 2;
+}
+
+bool store_is_recent(const struct store *s, const struct stored *e,
+		     uint64_t seq, const struct slice *coming)
+{
+	struct slice rest = { e->v.batch, seq, e->v.last };
+
+	return within_half(e->place - slice_count(&rest),
+			   s->arrived + (coming ? slice_count(coming) : 0),
+			   s->count_max) &&
+	       within_half(e->offset - store_size(&rest),
+			   s->arrived_bytes + (coming ? store_size(coming) : 0),
+			   s->bytes_max);
+}
+
+/* Returns the run of the oldest entry that may be evicted. `limit` is one that
+ * may. */
+static struct origin *oldest_unguarded(struct store *s,
+				       const struct stored *limit)
+{
+	struct stored *e =
+		s->guards && s->unqueued != NULL ? s->unqueued : s->first;
+
+	while (s->guards && e->place < limit->place &&
+	       is_guarded(s, e->run->held_oldest))
+		e = e->next;
+	s->unqueued = e;
+	return e->place < limit->place ? e->run : limit->run;
+}
+
 static void make_room(struct store *s, const struct slice *v)
 {
-	while (!fits(s, v) && may_evict(s))
-		drop_oldest(s, store_first_to_go(s)->run, 1);
+	while (!fits(s, v) && may_evict(s)) {
+		const struct stored *e = store_first_to_go(s);
+		bool spared = has_one(e->run) ||
+			      store_is_recent(s, e, e->v.first, NULL);
+
+		drop_oldest(s, spared ? oldest_unguarded(s, e) : e->run, 1);
+	}
 }
 
 /* --- what comes ------------------------------------------------------- */
@@ -563,20 +607,27 @@ void store_evict_for(struct store *s, struct origin *run, const struct slice *v)
 	drop_oldest(s, run, high - gone.first + 1);
 }
 
-/* Evicts the same messages as make_room would one by one, as long as they are
- * older ones of the entry's own run, which remains the largest. */
+/* Evicts the same messages as make_room would one by one, as long as the entry's
+ * run remains the largest, and is spared either throughout or not at all. */
 static void make_room_in_bulk(struct store *s, const struct stored *e,
 			      const struct slice *v)
 {
 	struct origin *run = e->run;
 
-	while (!fits(s, v) && s->heap[0] == run && run->held_oldest != e) {
-		struct slice gone = run->held_oldest->v;
+	while (!fits(s, v) && s->heap[0] == run &&
+	       !is_guarded(s, run->held_oldest)) {
+		const struct stored *old = run->held_oldest;
 
-		if ((run->own && gone.last > run->acked) ||
-		    run->held_bytes <= rival_bytes(s) + store_size(&gone))
+		if (store_is_recent(s, old, old->v.first, v))
+			old = oldest_unguarded(s, old)->held_oldest;
+		else if (store_is_recent(s, old, old->v.last, NULL))
 			return;
-		store_evict_for(s, run, v);
+		if (old == e || (old->run->own && old->v.last > old->run->acked))
+			return;
+		if (old->run == run &&
+		    run->held_bytes <= rival_bytes(s) + store_size(&old->v))
+			return;
+		store_evict_for(s, old->run, v);
 	}
 }
 

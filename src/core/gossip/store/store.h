@@ -3,8 +3,9 @@
  * They lie here as they came, in slices of batches, found by run and seq, by
  * id, and by the beginning of an id. Bounded by count and bytes; when full, the
  * run that holds most loses its oldest, so that one loud publisher cannot push
- * out the others. When that run has a single message, as those of short-lived
- * publishers, the oldest message of all goes. An id is a hash of the whole body
+ * out the others. The oldest message of all goes instead if that run has only
+ * one, or if the message is in the half of the store that arrived last: readers
+ * and neighbors may still lack it. An id is a hash of the whole body
  * and costs more than all the rest of a message's way through a peer. It is
  * computed when somebody first asks for a message by its id, for all that are
  * held: once for each message, so that asking often costs nobody more than
@@ -53,6 +54,7 @@ struct store {
 	struct index by_id;
 	struct stored *first;   /* utlist head, by arrival */
 	struct stored *unnamed; /* it and all after it have no ids yet */
+	struct stored *unqueued; /* if set, all before it are guarded */
 	struct stored *growing; /* NULL but inside of store_put */
 	struct origin **heap;   /* runs with something held, most bytes first */
 	uint32_t heap_n, heap_cap;
@@ -94,9 +96,13 @@ bool store_by_id(struct store *s, const struct hash *id, struct slice *out);
 bool store_by_prefix(struct store *s, const char *hex, size_t digits,
 		     struct slice *out, struct hash *id, bool *several);
 void store_drop_run(struct store *s, struct origin *run);
-/* What makes way when it is full; NULL: it holds nothing. */
+/* The entry to evict, however recent it is; NULL: the store is empty. */
 const struct stored *store_first_to_go(const struct store *s);
 void store_drop_first(struct store *s);
+/* Returns whether that message is in the half of the store that arrived last,
+ * after the arrival of `coming`, which may be NULL. */
+bool store_is_recent(const struct store *s, const struct stored *e,
+		     uint64_t seq, const struct slice *coming);
 /* Returns whether the messages fit, but only after an eviction. */
 bool store_must_evict(const struct store *s, const struct slice *v);
 /* Evicts as much of the run's oldest entry as is needed for *v to fit. */

@@ -319,20 +319,24 @@ static void put_in_both(struct desk *together, struct desk *alone,
 	batch_release(b);
 }
 
-TEST(what_makes_way_does_not_depend_on_how_many_come_together)
+/* Each run sends `burst` batches in a row. */
+static void compare_together_and_alone(unsigned burst, uint64_t count_max)
 {
+	unsigned sender = 0;
 	uint64_t next[RUNS] = { 0 };
 	struct desk together, alone;
 	struct rng r;
 
 	rng_init(&r, 78);
-	open_desk(&together, 200, 160 * 190);
-	open_desk(&alone, 200, 160 * 190);
+	open_desk(&together, count_max, count_max * 152);
+	open_desk(&alone, count_max, count_max * 152);
 	for (unsigned i = 0; i < 2000; i++) {
 		unsigned run = (unsigned)rng_below(&r, RUNS);
 
-		put_in_both(&together, &alone, &r, run, next[run] + 1);
-		next[run] += TOGETHER;
+		if (i % burst == 0)
+			sender = run;
+		put_in_both(&together, &alone, &r, sender, next[sender] + 1);
+		next[sender] += TOGETHER;
 		assert_int_equal(together.store.count, alone.store.count);
 		assert_int_equal(together.store.bytes, alone.store.bytes);
 		for (run = 0; run < RUNS && i % 16 == 0; run++)
@@ -344,7 +348,67 @@ TEST(what_makes_way_does_not_depend_on_how_many_come_together)
 	close_desk(&alone);
 }
 
+TEST(what_makes_way_does_not_depend_on_how_many_come_together)
+{
+	compare_together_and_alone(1, 200);
+	compare_together_and_alone(12, 1000);
+	compare_together_and_alone(60, 1000);
+}
+
 /* --- limits -------------------------------------------------------------- */
+
+static void put_many(struct desk *d, unsigned run, unsigned n)
+{
+	for (uint64_t seq = 1; seq <= n; seq++)
+		assert_int_equal(put(d, run, seq, 72), ERR_OK);
+}
+
+TEST(a_burst_of_half_a_store_evicts_the_oldest_messages)
+{
+	for (int by_bytes = 0; by_bytes < 2; by_bytes++) {
+		struct desk d;
+
+		open_desk(&d, by_bytes ? 999 : 100, by_bytes ? 20000 : 999999);
+		for (unsigned run = 0; run < 10; run++)
+			put_many(&d, run, 10);
+		put_many(&d, 10, 50);
+		assert_true(has(&d, 10, 1) && has(&d, 5, 10) && !has(&d, 3, 10));
+		close_desk(&d);
+	}
+}
+
+TEST(a_flood_spares_a_quiet_run)
+{
+	struct desk d;
+
+	open_desk(&d, 100, 999999);
+	for (unsigned run = 0; run < 10; run++)
+		put_many(&d, run, 10);
+	put_many(&d, 10, 5);
+	put_many(&d, 11, 1000);
+	assert_true(has(&d, 10, 1) && has(&d, 11, 951));
+	close_desk(&d);
+}
+
+TEST(a_burst_passes_over_queued_messages_until_they_are_acknowledged)
+{
+	struct desk d;
+
+	open_desk(&d, 100, 999999);
+	d.store.guards = d.runs[0]->own = true;
+	put_many(&d, 0, 3);
+	store_acknowledge(&d.store, d.runs[0], 3);
+	store_requeue(&d.store, d.runs[0], 1);
+	assert_int_equal(d.store.unacked, 2);
+	for (unsigned run = 1; run <= 10; run++)
+		put_many(&d, run, 10);
+	put_many(&d, 11, 40);
+	assert_true(has(&d, 11, 1) && !has(&d, 0, 1) && has(&d, 0, 2));
+	store_acknowledge(&d.store, d.runs[0], 2);
+	put_many(&d, 12, 2);
+	assert_true(has(&d, 11, 1) && !has(&d, 0, 2) && has(&d, 0, 3));
+	close_desk(&d);
+}
 
 /* Whatever their size, and whatever another run holds. */
 TEST(of_runs_of_one_message_the_oldest_goes)
