@@ -2,7 +2,8 @@
  * that this peer has evicted or given up (R21). dating.c reads them. */
 #include "core/gossip/gossip.h"
 
-/* An evicted run is named in `ages` for this long. */
+/* An evicted run is named in `ages` for this long. One that expired at the
+ * start stays named, because a neighbor may have been away for longer. */
 #define IDLE_MS (INT64_C(7) * 24 * 3600 * 1000)
 #define LIVE_MS 10000 /* more messages may follow at any moment */
 
@@ -125,7 +126,7 @@ void ages_send_ahead(struct step *s, const struct origin *r)
 
 bool ages_names(const struct step *s, const struct origin *r)
 {
-	return r->held.n > 0 ||
+	return r->held.n > 0 || r->expired > 0 ||
 	       ages_since(s, timeline_head(&r->timeline).ms) <= IDLE_MS;
 }
 
