@@ -171,7 +171,7 @@ def test_a_single_machine_accepts_400000_messages(net, figures):
                 f"({cpu:.2f} s CPU), one --send in {one * 1000:.1f} ms")
 
 
-@pytest.mark.parametrize("days", [6, 8])
+@pytest.mark.parametrize("days", [29, 31])
 @pytest.mark.parametrize("network", ["remembers", "evicted", "forgot"])
 def test_a_daemon_returns_with_an_old_journal(net, days, network):
     host, other, _ = pair(net)

@@ -163,7 +163,7 @@ def test_idle_daemons_after_many_runs(net, figures, count, limit):
         fresh = idle_traffic(0)
         years.add_runs(machines, count)
         old = idle_traffic(count)
-        for days in 0, 8, 9:
+        for days in 0, 31, 32:
             uptime.advance_to(days)
             wait_quiet(*machines)
             machines[-1].down()

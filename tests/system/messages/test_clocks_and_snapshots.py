@@ -71,7 +71,7 @@ def test_a_boot_with_the_clock_ahead_costs_a_reader_nothing(net, clock):
     host.expect(["read", "unread"])
     host.down()
     host.env = clock.env
-    clock(30 * DAY)
+    clock(40 * DAY)
     assert read_on(host.up(), 1) == ["unread"]
     clock(0)
     host.restart()
@@ -82,7 +82,7 @@ def test_downtime_that_the_clock_took_back_does_not_count_toward_max_age(net, cl
     host = single(net)
     host.send(["kept"])
     host.env = clock.env
-    for days in (5, 0, 5):
+    for days in (20, 0, 20):
         host.down()
         clock(days * DAY)
         assert host.up().texts() == ["kept"]
@@ -96,7 +96,7 @@ def test_a_wrong_downtime_does_not_age_messages_on_other_machines(net, clock):
     assert QUEUED in host.send(["owed"])
     host.down()
     host.env = clock.env
-    clock(30 * DAY)
+    clock(40 * DAY)
     net.seed(0)
     host.up()
     assert reader.wait() == 0 and reader.lines() == [b"owed"]

@@ -35,7 +35,7 @@ def test_an_offline_queue_survives_restarts_and_never_expires(net):
     host, other = cut_off(net)
     assert QUEUED in host.send(["first"])
     host.down()
-    host.age_journal(days=30)
+    host.age_journal(days=40)
     assert QUEUED in host.up().send(["second"])
     host.process.kill()
     assert host.up().status()["unacknowledged"] == 2
@@ -107,7 +107,7 @@ def test_messages_older_than_max_age_are_not_restored(net):
     for text, restored in (("old", ["old"]), ("new", ["new"])):
         host.send([text])
         host.down()
-        host.age_journal(days=4)
+        host.age_journal(days=16)
         assert host.up().texts() == restored
 
 

@@ -223,8 +223,8 @@ TEST(expired_messages_are_fetched_only_if_the_neighbor_calls_them_younger)
 
 		play(f, late ? "pass 2600" : "pass 10");
 		link_with_ages(f, 0);
-		hear_age(f, 1, 1, 8);
-		hear_age(f, 1, 2, 6);
+		hear_age(f, 1, 1, 31);
+		hear_age(f, 1, 2, 29);
 		play(f, "0 holds a1-2; ask 0 a2");
 		save(f);
 		restart(f, 10);
@@ -234,15 +234,31 @@ TEST(expired_messages_are_fetched_only_if_the_neighbor_calls_them_younger)
 	}
 }
 
+TEST(a_restart_keeps_messages_for_30_days_and_then_names_them)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "0 sends a1-2");
+	save(f);
+	restart(f, 30 * DAY_MS - 1000);
+	assert_int_equal(stats(f).store_messages, 2);
+	restart(f, 2000);
+	assert_int_equal(stats(f).store_messages, 0);
+	link_with_ages(f, 0);
+	assert_int_equal(said_to(f, 0, MSG_HAVE, 0)->have.ages.n, 1);
+	assert_int_equal(said_to(f, 0, MSG_HAVE, 0)->have.ages.v[0].gone, 2);
+	finish(f);
+}
+
 TEST(an_old_message_that_never_arrived_is_still_fetched)
 {
 	struct fixture *f = with_store_of(9);
 
 	play(f, "0 sends a1 a3");
 	save(f);
-	restart(f, 8 * DAY_MS);
+	restart(f, 31 * DAY_MS);
 	link_with_ages(f, 0);
-	hear_age(f, 1, 3, 8);
+	hear_age(f, 1, 3, 31);
 	play(f, "0 holds a1-3; ask 0 a2");
 	finish(f);
 }
@@ -292,6 +308,20 @@ TEST(queued_messages_and_late_arrivals_are_not_stale)
 	assert_true(holds(f, 1, 1));
 	assert_int_equal(node_outlook(f->node).unacked, 1);
 	finish(f);
+}
+
+TEST(a_stale_backlog_is_spared_for_a_week_after_its_arrival)
+{
+	for (int days = 1; days <= 8; days += 7) {
+		struct fixture *f = with_store_of(9);
+
+		hear_age(f, 1, 2, 20);
+		play(f, "0 sends b1-7 a1-2");
+		restart_later(f, days * DAY_MS);
+		play(f, "0 sends c1");
+		assert_int_equal(holds(f, 1, 1), days == 1);
+		finish(f);
+	}
 }
 
 TEST(a_wrong_clock_makes_no_message_stale)
