@@ -145,8 +145,9 @@ static void survey(const struct gossip *g, struct cursor *c)
 {
 	const struct origin *first = g->store.revised, *r = first;
 
-	if (g->retired_loss > larger(c->revision, c->followed)) {
-		fall_behind(c); /* a dropped record had an unread gap */
+	if (g->retired_loss > larger(c->revision, c->followed) ||
+	    g->missed.revision > c->revision) {
+		fall_behind(c); /* a loss that no record describes */
 		c->behind_ms = INT64_MIN;
 	}
 	while (r != NULL && r->revised_prev->revision > c->revision) {

@@ -528,6 +528,7 @@ void gossip_link_down(struct step *s, uint8_t slot)
 	s->g->lazy = (link_set)(s->g->lazy & ~link_bit(slot));
 	s->g->owed.links &= (link_set)~link_bit(slot);
 	audit_link_down(s, slot);
+	missed_link_down(s, slot);
 	unnoted_forget_link(s, slot);
 	find_link_down(s, slot);
 	have_forget_link(s, slot);

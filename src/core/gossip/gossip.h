@@ -128,6 +128,9 @@ struct missed {
 	int64_t look_ms;  /* 0: no link yet; NEVER_MS: it is done */
 	int64_t taken_ms; /* see struct node_options */
 	bool told;        /* a neighbor has announced its whole store */
+	int64_t heard_ms; /* last, on a link that has ended; or the start */
+	int64_t cut_ms;   /* when an outage began; 0 once it is evaluated */
+	uint64_t revision; /* of the store, when one had cost whole runs */
 };
 
 struct owed {
@@ -347,6 +350,7 @@ void gossip_watch(struct step *s, uint8_t slot);
 /* --- missed.c: runs that nobody has any more ---------------------------- */
 
 void missed_link_up(struct step *s);
+void missed_link_down(struct step *s, uint8_t slot);
 /* Completes the last part of a Have of the whole store. */
 void missed_say(const struct step *s, uint8_t slot, struct msg_have *m);
 void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m);

@@ -1,4 +1,4 @@
-/* Detects that a resumed consumer has missed whole runs (R19).
+/* Detects that a resumed or cut-off consumer has missed whole runs (R19).
  *
  * Missing messages normally show as holes in their run. A run that every store
  * has evicted leaves no such trace, unless `ages` name it. The last part of a
@@ -10,24 +10,38 @@
 
 #define LOOK_MS 1000  /* time for more links to follow the first */
 #define SLACK_MS 1000 /* peers receive a message at different times */
+#define ALONE_MS 3000 /* longer than a start takes to find its neighbors */
 
 void missed_link_up(struct step *s)
 {
 	struct missed *m = &s->g->missed;
 
+	if (links_count(s->n) == 1 && m->cut_ms == 0 &&
+	    s->now - m->heard_ms > ALONE_MS)
+		m->cut_ms = m->heard_ms;
 	if (m->look_ms != 0)
 		return;
 	m->begun_ms = s->now;
 	m->look_ms = s->now + LOOK_MS;
 }
 
+void missed_link_down(struct step *s, uint8_t slot)
+{
+	struct missed *m = &s->g->missed;
+
+	m->heard_ms = MAX(m->heard_ms, s->n->links[slot].info.heard_ms);
+}
+
 /* Fills in `gone` of a Have. Until look() has run, this peer cannot tell which
- * older runs it lacks, and sends 0 for "not yet known". */
+ * older runs it lacks, and sends 0 for "not yet known". One that has been alone
+ * has nobody else to learn from. */
 void missed_say(const struct step *s, uint8_t slot, struct msg_have *m)
 {
 	int64_t gone_ms = s->n->links[slot].ages ? s->g->store.unnamed_ms
 						 : s->g->store.gone_ms;
-	bool looked = s->g->missed.look_ms == NEVER_MS;
+	bool looked = s->g->missed.look_ms == NEVER_MS ||
+		      (s->g->missed.cut_ms != 0 && links_count(s->n) == 1 &&
+		       gone_ms != STORE_NOTHING_GONE);
 
 	m->says_gone = !looked || gone_ms != STORE_NOTHING_GONE;
 	if (!looked || !m->says_gone)
@@ -93,10 +107,28 @@ static void look(struct step *s)
 	e->missed.to_ms = gone_ms;
 }
 
+/* Tells the running consumers if runs came and went while there was no link. */
+static void look_after_outage(struct step *s)
+{
+	struct gossip *g = s->g;
+	int64_t gone_ms = earlier(gone_everywhere(s), g->audit.linked_ms);
+
+	if (gone_ms > g->missed.cut_ms + SLACK_MS) {
+		store_note_unnamed(&g->store, gone_ms);
+		g->missed.revision = g->store.urgent = ++g->store.revision;
+	}
+	g->missed.cut_ms = 0;
+}
+
 void missed_tick(struct step *s)
 {
 	struct missed *m = &s->g->missed;
 
+	if (m->heard_ms == 0)
+		m->heard_ms = s->now;
+	if (m->cut_ms != 0 && s->n->up != 0 && !is_being_told(s) &&
+	    s->now >= s->g->audit.linked_ms + LOOK_MS)
+		look_after_outage(s);
 	if (m->look_ms == 0 || s->now < m->look_ms)
 		return;
 	m->look_ms = is_being_told(s) ? s->now + LOOK_MS : NEVER_MS;

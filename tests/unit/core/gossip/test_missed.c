@@ -1,5 +1,8 @@
 #include "story.h"
 
+#include "core/stream.h"
+#include "transcript.h"
+
 #define AWAY_MS 60000 /* the consumer was up to date this long ago */
 
 /* A node that resumes from an earlier run, with that many neighbors. */
@@ -113,6 +116,27 @@ TEST(nobody_without_a_past_misses_anything)
 	fixture_free(f);
 }
 
+TEST(a_running_consumer_learns_of_runs_that_came_and_went_in_an_outage)
+{
+	for (int during = 0; during < 2; during++) {
+		struct fixture *f = fixture_with_links(1);
+		struct cursor c = { .put = transcribe, .since_ms = f->now };
+
+		play(f, "pass 2000");
+		node_read(f->node, f->now, &c);
+		assert_transcript("current");
+		play(f, "0 drops; jump 60000");
+		tell_gone(f, link_up(f, 7), during ? 50000 : 70000, false);
+		play(f, "0 sends a1; pass 6000");
+		node_follow(f->node, f->now, &c, &f->fx);
+		node_read(f->node, f->now, &c);
+		assert_transcript(during ? "behind current" : "");
+		assert_int_equal(f->node->g.store.unnamed_ms > c.since_ms,
+				 during);
+		fixture_free(f);
+	}
+}
+
 /* --- the node's own reports ---------------------------------------------- */
 
 static uint64_t told_gone(struct fixture *f)
@@ -154,6 +178,16 @@ TEST(a_newcomer_says_what_was_gone_before_it_came)
 	assert_int_equal(told_gone(f), 0); /* it does not know yet */
 	play(f, "pass 2000");
 	assert_int_equal(told_gone(f), 70000 + f->now - begun);
+	fixture_free(f);
+}
+
+TEST(a_peer_that_was_alone_tells_its_first_neighbor_what_is_gone)
+{
+	struct fixture *f = fixture_with_links(0);
+
+	store_note_unnamed(&f->node->g.store, f->now);
+	play(f, "publish; pass 20000");
+	assert_int_equal(told_gone(f), 20000);
 	fixture_free(f);
 }
 
