@@ -2,11 +2,12 @@
 # Runs many simulated networks, each with its own troubles, and stops at the
 # first one that loses something or breaks a rule of docs/rules.md.
 #
-# usage: scripts/sim-sweep.sh [--values | --machines] [--from N] [--go-on] [COUNT]
+# usage: scripts/sim-sweep.sh [--values | --machines | --full-stores] [--from N] [--go-on] [COUNT]
 #          COUNT scenarios (default 50), numbered from N (default: by the
 #          time); --go-on: do not stop at a breach; --values: scenarios of
 #          another series, in which daemons write values; --machines: of
-#          a third, in which known machines restart
+#          a third, in which known machines restart; --full-stores: the first
+#          series, with stores that are full of old messages
 #        scripts/sim-sweep.sh [--values | --machines] --fixed
 #          always the same few, for scripts/test.sh --full; under 40 s
 #
@@ -25,7 +26,7 @@ REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
-	echo 'usage: scripts/sim-sweep.sh [--values | --machines] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
+	echo 'usage: scripts/sim-sweep.sh [--values | --machines | --full-stores] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
 	exit 2
 }
 
@@ -179,6 +180,12 @@ scenario() {
 	options+=(--seed "$1")
 }
 
+# full_scenario NUMBER: fills options
+full_scenario() {
+	scenario "$1"
+	options+=(--full-stores)
+}
+
 # value_scenario NUMBER: fills options; in half of them some peers hold no values
 value_scenario() {
 	chance_state=$(($1 * 2654435761 + 54321))
@@ -285,6 +292,7 @@ while [ $# -gt 0 ]; do
 		series=value_scenario
 		shown=(writes_taken peers_ended links_full converged_after_s)
 		;;
+	--full-stores) series=full_scenario ;;
 	--machines) choose_machines ;;
 	--from)
 		[ $# -ge 2 ] || usage

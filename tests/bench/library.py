@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache, partial
 from pathlib import Path
 
@@ -39,6 +39,7 @@ class Case:
     daemons: int = 0  # without any, the programs are members
     deployed: bool = False  # with a key and the default log
     journal: bool = False
+    old_runs: int = 0  # that fill the stores at the start
     python: bool = False
     trip: int = 0  # measures the time until the last of this many messages is echoed
 
@@ -46,6 +47,8 @@ class Case:
     def references(self):
         if self.python:
             return ["Peer"]
+        if self.old_runs:
+            return ["empty stores"]
         return ["NATS"] if self.daemons or self.trip else ["NATS", "zenoh"]
 
 
@@ -59,6 +62,8 @@ CASES = {
     "library-daemons": Case("daemons 1:8, 256 B", 1.0, 1.5, hosts=EIGHT, daemons=2),
     "library-hosts": Case("3 hosts, key, log", 1.05, 1.6, **DEPLOYED),
     "library-journals": Case("3 hosts, key, log, journals", 0.95, 1.2, journal=True, **DEPLOYED),
+    "library-full": Case("3 hosts, journals, full of 300 runs", 0.85, 1, journal=True,
+                         old_runs=300, **DEPLOYED),
     "library-topics": Case("100 clients, a topic each", 0.9, 2, hosts=(1,) * 100, topics=100,
                            daemons=2),
     "library-async": Case("AsyncPeer", 0.5, 0.8, daemons=2, python=True),
@@ -104,6 +109,9 @@ def systems(case, given):
     else:
         command = seedpeer_client(given)
     found["ours"] = partial(Seedpeer, command=command, programs=programs)
+    if case.old_runs:
+        found["empty stores"] = lambda directory, base, _: found["ours"](
+            directory, base, replace(case, old_runs=0))
     if given.against:
         found["other"] = partial(Seedpeer, command=command, programs=given.against.resolve())
     if "NATS" in case.references and NATS_SERVER and (flags := package_flags("libnats")):
@@ -137,7 +145,7 @@ def measure(case, given):
             directory = stack.enter_context(tempfile.TemporaryDirectory(dir=given.out))
             network = networks[name] = create(Path(directory), given.base + 10 * i, case)
             stack.callback(network.close)
-            network.start()
+            network.start(scale)
             turn(network, scale)
         results = {name: [] for name in networks}
         for number in range(given.rounds):

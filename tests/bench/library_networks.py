@@ -9,6 +9,8 @@ import subprocess
 from clusters import NATS_SERVER, Cluster
 from network import Failed
 
+OLD_MESSAGES = 150_000  # of 256 bytes: a little more than a default store holds
+
 
 def readable(process, seconds):
     return select.select([process.stdout], [], [], seconds)[0]
@@ -55,8 +57,12 @@ class Clients(Cluster):
         self.ask("probe", 1, self.case.topics)
         return all(readable(client, 0) for client in self.subscribers)
 
-    def start(self):
+    def fill_stores(self, scale):
+        pass
+
+    def start(self, scale=1):
         self.start_servers()
+        self.fill_stores(scale)
         self.publisher = self.start_client(0, "echo" if self.case.trip else "")
         self.subscribers = [self.start_client(host, i % self.case.topics)
                             for i, host in enumerate(self.case.hosts)]
@@ -107,6 +113,16 @@ class Seedpeer(Clients):
             self.spawn([self.programs / "peer", "-c", f"{host}.ini", "--log-dir", "log",
                         "-l", f"127.0.0.1:{self.base + host}", *state])
             self.wait(lambda: self.status(host).get("neighbors") == host, f"daemon {host}")
+
+    def fill_stores(self, scale):
+        """Each `send` finds no daemon in its control directory, and so is a run of its own."""
+        runs = self.case.old_runs
+        for _ in range(int(runs * scale)):
+            subprocess.run([self.programs / "peer", "-c", "s.ini", "send", "--topic", "old"],
+                           input=(b"x" * 256 + b"\n") * (OLD_MESSAGES // runs),
+                           cwd=self.directory, capture_output=True, check=True)
+        for host in range(self.case.daemons if runs and scale == 1 else 0):
+            self.wait(lambda: self.status(host)["store_bytes"] > 63 << 20, "a full store")
 
     def verify(self):
         """A client that joined by itself, or a failing journal, would measure something else."""

@@ -504,6 +504,18 @@ static void check_forgotten(struct sim *s, uint32_t seed)
 
 /* --- all of it -------------------------------------------------------- */
 
+/* With --full-stores, a peer that had all old messages evicts only those. */
+static void check_spared(struct sim *s, uint32_t peer)
+{
+	uint32_t old = (uint32_t)s->config.gossip.store_messages;
+
+	for (uint32_t i = old; i < s->traffic.n && peer < s->options.peers; i++)
+		if (traffic_has(s->peers.v[peer].got, i) &&
+		    !check_holds(s, peer, i))
+			check_failed(s, "retention",
+				     "peer %u has evicted message %u", peer, i);
+}
+
 void check_quiet(struct sim *s)
 {
 	bool whole = graph_components(s) == 1;
@@ -520,6 +532,9 @@ void check_quiet(struct sim *s)
 		check_failed(s, "I5", "somebody wants something for ever");
 	for (uint32_t i = 0; i < s->peers.alive_n; i++)
 		check_gaps(s, s->peers.alive[i]);
+	if (s->options.full_stores && check_runs_fit(s))
+		for (uint32_t i = 0; i < s->peers.alive_n; i++)
+			check_spared(s, s->peers.alive[i]);
 	for (uint32_t i = 0; i < s->options.seeds; i++)
 		check_forgotten(s, i);
 }

@@ -4,6 +4,9 @@
 #include "sim/report.h"
 #include "sim/sim.h"
 
+#include <sys/param.h>
+
+#define OLD_RUNS 30
 #define JOINS_PER_S 1000
 #define JOIN_MAX_MS 60000 /* from the last start to one component */
 #define QUIET_MS 5000     /* nobody was sent or told anything new */
@@ -52,6 +55,21 @@ static void join(struct sim *s)
 	       (s->net.seed_split || !all_linked(s) || graph_components(s) > 1))
 		run_for(s, 500);
 	check_after_join(s);
+}
+
+/* Up to OLD_RUNS peers publish equal shares of a store. */
+static void fill_stores(struct sim *s)
+{
+	uint32_t all = (uint32_t)s->config.gossip.store_messages;
+	uint32_t runs = MIN(s->peers.alive_n, OLD_RUNS);
+	uint32_t each = MIN(all / runs + 1, SIM_BATCH_MAX / 8);
+
+	for (uint32_t i = 0; s->traffic.n < all; i++) {
+		traffic_publish(s, s->peers.alive[i % runs],
+				MIN(each, all - (uint32_t)s->traffic.n));
+		run_for(s, 100);
+	}
+	run_for(s, QUIET_MS);
 }
 
 static void warm(struct sim *s)
@@ -182,6 +200,8 @@ int main(int argc, char **argv)
 	bool well;
 
 	join(s);
+	if (s->options.full_stores)
+		fill_stores(s);
 	warm(s);
 	stream(s);
 	settle(s, SETTLE_MAX_MS);

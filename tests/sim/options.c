@@ -69,6 +69,7 @@ static const char help[] =
 	"and\n"
 	"                        decoded, not just copied\n"
 	"  --consumers           every peer feeds a checked consumer\n"
+	"  --full-stores         stores hold twice the stream, and begin full\n"
 	"  --full-checks         all checks, at any size\n"
 	"  --go-on               count messages that come twice; stop when\n"
 	"                        these are most, not at the first\n"
@@ -112,6 +113,7 @@ enum {
 	OPT_SEED,
 	OPT_THROUGH_CODEC,
 	OPT_CONSUMERS,
+	OPT_FULL_STORES,
 	OPT_FULL_CHECKS,
 	OPT_GO_ON,
 	OPT_JSON,
@@ -154,6 +156,7 @@ static const struct option table[] = {
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "through-codec", no_argument, NULL, OPT_THROUGH_CODEC },
 	{ "consumers", no_argument, NULL, OPT_CONSUMERS },
+	{ "full-stores", no_argument, NULL, OPT_FULL_STORES },
 	{ "full-checks", no_argument, NULL, OPT_FULL_CHECKS },
 	{ "go-on", no_argument, NULL, OPT_GO_ON },
 	{ "json", no_argument, NULL, OPT_JSON },
@@ -424,6 +427,9 @@ static void read_run(struct options *o, int opt, const char *arg)
 		break;
 	case OPT_THROUGH_CODEC:
 		o->through_codec = true;
+		break;
+	case OPT_FULL_STORES:
+		o->full_stores = true;
 		break;
 	case OPT_CONSUMERS:
 		o->consumers = true;

@@ -49,6 +49,7 @@ struct options {
 	double without_values, wrong_clocks;
 	bool machines; /* all peers are known machines, and restart */
 	int64_t warm_ms;
+	bool full_stores; /* all peers fill them before the stream */
 	bool consumers, through_codec, full_checks, go_on, json;
 	char *command; /* the whole of it, to be repeated */
 };

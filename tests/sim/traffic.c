@@ -18,6 +18,11 @@ void traffic_init(struct sim *s)
 	t->roles = o->publishers;
 	t->max = (uint32_t)(o->messages + PROBES) * o->publishers +
 		 o->visitors * o->visitor_messages;
+	if (o->full_stores) {
+		s->config.gossip.store_messages = 2 * (uint64_t)t->max;
+		s->config.gossip.keeps_all = true;
+		t->max *= 3;
+	}
 	t->v = sim_alloc(t->max, sizeof *t->v);
 	if (o->visitors > 0)
 		t->kept = sim_alloc(t->max, sizeof *t->kept);

@@ -22,6 +22,7 @@ import bad_days_fleet
 import pytest
 import years
 from deploy_operator import finish
+from hosts import ROUTER
 from name_server import SILENT, NameServer
 from net import PEER, SLOW, wait_until, within
 from releases import VERSIONS, only
@@ -395,7 +396,7 @@ class FiveYearsOld(Day, name="five_years_old"):
         self.alpha.prepare("delete", "file~report")
         running = [m for m in self.machines if m.is_up()]
         years.add_runs(running, runs)
-        self.uptime.advance_to(days=8)
+        self.uptime.advance_to(days=31)
         self.spoil()  # the first restart drops the messages beyond max_age
         self.wait_quiet()
         history = len(keys) * 2 * RECORD_BYTES + runs * LINKS * RUN_BYTES
@@ -405,6 +406,32 @@ class FiveYearsOld(Day, name="five_years_old"):
         if self.edge.is_up():
             self.edge.down()
             self.boot(self.edge)
+
+
+class FullStores(Day, name="full_stores"):
+    """Small stores are full of many runs, each of which is smaller than a message of the rows."""
+
+    messages, runs = 600, 30
+
+    def start(self, **how):
+        for machine in self.machines:
+            machine.configure({"gossip.store_messages": self.messages})
+        super().start(**how)
+
+    def prepare(self):
+        years.fill_stores(self.alpha.address(), ROUTER, self.runs, self.messages)
+        for machine in filter(bad_days_fleet.Machine.is_up, self.machines):
+            self.wait(lambda: machine.status()["store_messages"] == self.messages, "a full store")
+        if not self.edge.is_up():
+            self.budget += (self.messages + self.runs * LINKS) * RUN_BYTES
+
+    def finish(self):
+        """A burst of a third of the store must still be there for a later reader."""
+        burst = [str(i) for i in range(self.messages // 3)]
+        self.allow(len(burst) * 2 * RECORD_BYTES, MESSAGE_COPIES)
+        self.succeed(self.alpha, "--send", "--topic", "burst", *burst)
+        self.wait(lambda: set(burst) <= set(self.edge.file("messages").split()), "edge's hook")
+        self.succeed(self.edge, "--receive", "--topic", "burst", f"--count={len(burst)}")
 
 
 # --- the rows

@@ -58,10 +58,10 @@ def come_and_go(machine, keys):
 
 
 @contextlib.contextmanager
-def old_neighbor(machine, **offers):
+def old_neighbor(address, host=ROUTER, **offers):
     """Yields the link of a fake neighbor, which then leaves in good order."""
-    with client.FakePeer(ROUTER) as fake:
-        link = fake._add(client.Link(fake, True, address=machine.address()))
+    with client.FakePeer(host) as fake:
+        link = fake._add(client.Link(fake, True, address=address))
         request = client.message("Peer Request", neighbors=0, urgent=True, **fake.who)
         link.send_bytes(client.frame({**request, **offers}))
         assert link.wait("Peer Reply")["verdict"] == "accepted"
@@ -73,8 +73,24 @@ def old_neighbor(machine, **offers):
 
 def retire_machines(machine, count):
     """Adds the marks that `peer forget` leaves."""
-    with old_neighbor(machine, values=True) as link:
+    with old_neighbor(machine.address(), values=True) as link:
         link.send_bytes(values_frame(*(record(b"$till-%d" % i, deleted=1) for i in range(count))))
+
+
+def fill_stores(address, host, runs, messages):
+    """Sends a daemon so many messages in all, of so many runs, from a neighbor on that host.
+    They have expired, so they are stored but reach no consumer. Returns the runs."""
+    then, each = int(time.time() * 1000) - DAY_MS, -(-messages // runs)
+    origins = [(f"{host}:{1000 + i}", then + i) for i in range(runs)]
+    with old_neighbor(address, host, ages=True) as link:
+        link.send("Have", ranges=[], all=True)
+        for at, start in origins:
+            link.send("Have", ranges=[], ages=[[at, start, 0, each, DAY_MS]])
+            link.send_bytes(b"".join(client.frame(client.message(
+                "Message", origin=at, incarnation=start, seq=seq + 1, time=start, data="sale",
+                ttl=1000)) for seq in range(each)))
+            link.ping()
+    return origins
 
 
 def add_runs(machines, count):
@@ -84,7 +100,7 @@ def add_runs(machines, count):
     total = machines[0].status()["store_messages"] + count
     runs = [(f"10.77.2.{i % SHOPS + 1}:4000", DAY_MS + LIFE_MS * (count - 1 - i) // count)
             for i in range(count)]
-    with old_neighbor(machines[0], ages=True) as link:
+    with old_neighbor(machines[0].address(), ages=True) as link:
         link.send("Have", ranges=[], all=True)
         for part in parts(runs, 250):
             link.send("Have", ranges=[], ages=[[at, now - age, 0, 1, age] for at, age in part])

@@ -4,6 +4,7 @@ import itertools
 
 import client
 import noise
+import years
 from clients import HOOK, Hook, Publisher, Reader
 from net import PEER
 from world import Daemon, World, text
@@ -68,7 +69,7 @@ class Machines(World):
             self.problems.append(f"{consumer.name} got {message} twice")
 
     def _on_line(self, source, line):
-        """The stores never fill up, so only a stranger's messages may be in a gap."""
+        """Only a stranger's messages may be evicted, or be in a gap."""
         if "event" in line:
             if (line.get("origin"), line.get("incarnation")) not in self.strangers:
                 self.problems.append(f"{source.reader.name} reported {line}")
@@ -106,3 +107,23 @@ class Machines(World):
         for output in self.outputs():
             output.process.kill()
         super().close()
+
+
+class FullMachines(Machines):
+    """All that the clients and strangers will publish fits into half a store."""
+
+    def __init__(self, hosts, directory, options, settings):
+        per_minute = 60 * options.rate + 4 * options.peers + 1000
+        self.capacity = 2 * int((options.minutes + 1) * per_minute)
+        super().__init__(hosts, directory, options,
+                         {**settings, "gossip.store_messages": str(self.capacity)})
+
+    def not_full(self):
+        return [p.name for p in self.peers()
+                if p.process.status()["store_messages"] < self.capacity]
+
+    def prepare(self, judge):
+        judge.wait(judge.not_connected, 60, "one component")
+        self.strangers.update(
+            years.fill_stores(self.places[0].address, self.hosts.observer, 300, self.capacity))
+        judge.wait(self.not_full, 120, "the stores are full")

@@ -2,10 +2,11 @@
 """Twenty peers and three seeds, all of whom are made to suffer, and must keep every promise.
 
 usage: tests/torture/torture.py [--minutes 30] [--seed N] [--peers 20] [--rate R] [--slow S]
-                                [--setup daemons|members]
+                                [--setup daemons|full-stores|members]
 
 daemons   (default) a key, daemons with journals, and clients and resuming hooks on them
           (machines.py); also restarts of all at once (durability.py)
+full-stores  the same, but the stores begin full of 300 old runs, so every message evicts one
 members   no key and no journal; every peer is a pipeline that joins by itself (world.py)
 
 Peers publish all the time, while they are killed, stopped, asked to leave and started
@@ -46,12 +47,13 @@ import plan  # noqa: E402
 from durability import DurabilityJudge, Restarts  # noqa: E402
 from faults import Faults  # noqa: E402
 from judge import Judge  # noqa: E402
-from machines import Machines  # noqa: E402
+from machines import FullMachines, Machines  # noqa: E402
 from world import World  # noqa: E402
 
 ROUND = 300     # seconds between two quiet times
 INTERVAL = 1.4  # from step to step
 SETUPS = {"daemons": (Machines, DurabilityJudge, Restarts, plan.DAEMON_WEIGHTS),
+          "full-stores": (FullMachines, DurabilityJudge, Restarts, plan.DAEMON_WEIGHTS),
           "members": (World, Judge, Faults, plan.WEIGHTS)}
 
 
@@ -145,6 +147,7 @@ def run(world, o, beat):
     for p in world.places:
         world.start_peer(p)
     world.thread.start()
+    world.prepare(judge)
     judge.settle()
     judge.measure_base()
     steps = plan.steps(o.seed, o.minutes * 60, INTERVAL, o.weights)

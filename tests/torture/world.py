@@ -142,6 +142,9 @@ class World:
         process.log_path = self.directory / logs / log
         return process
 
+    def prepare(self, judge):
+        """Runs once all processes are started, before the first message."""
+
     def seed_options(self, place):
         return []
 

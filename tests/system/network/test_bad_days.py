@@ -16,6 +16,7 @@ CELLS = [
     ("upload_and_download", "restart"),
     ("deploy", "behind_router"),
     ("upload_and_download", "cloud"),
+    ("send_and_receive", "full_stores"),
     ("absence", "changed_address"),
     ("confirm", "silent_name_server"),
     ("new_machine", "five_years_old"),
