@@ -214,6 +214,9 @@ for differences in EXPECTED.values():
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 EXPECTED["0.8.0"] = {}
+for version in "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0":
+    EXPECTED[version]["test_journal.py::test_messages_older_than_max_age_are_not_restored"] = (
+        "it expects a restart to delete week-old messages, which now stay for 30 days")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.

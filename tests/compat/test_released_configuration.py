@@ -40,7 +40,10 @@ def told(done):
     return settings(done.stdout.decode())
 
 
-def lost_settings(old, new):
+def lost_settings(old, new, chosen=()):
+    """The default of max_age rose in 0.9.0. A value that was chosen must stay."""
+    if old.get("store.max_age") == "168h" and "store.max_age" not in chosen:
+        old = {**old, "store.max_age": "720h"}
     return {key: (value, new.get(key)) for key, value in old.items() if new.get(key) != value}
 
 
@@ -121,7 +124,7 @@ def test_every_key_takes_the_values_it_took(net, releases):
         for done in (releases.run(NEW, "peer", *options, "--print-config"),
                      releases.run(NEW, "peer", "--print-config", env=variables),
                      releases.run(NEW, "seed", "-c", "all.ini", "--print-config")):
-            assert lost_settings(expected, told(done)) == {}
+            assert lost_settings(expected, told(done), chosen) == {}
     assert {key for key, _ in tried} == defaults.keys()
     assert len(tried) > 3 * len(defaults)
 
