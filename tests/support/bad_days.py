@@ -25,6 +25,7 @@ from deploy_operator import finish
 from hosts import ROUTER
 from name_server import SILENT, NameServer
 from net import PEER, SLOW, wait_until, within
+from old_messages import fill_stores
 from releases import VERSIONS, only
 
 ROWS, COLUMNS = {}, {}
@@ -419,7 +420,7 @@ class FullStores(Day, name="full_stores"):
         super().start(**how)
 
     def prepare(self):
-        years.fill_stores(self.alpha.address(), ROUTER, self.runs, self.messages)
+        fill_stores(self.alpha.address(), ROUTER, self.runs, self.messages)
         for machine in filter(bad_days_fleet.Machine.is_up, self.machines):
             self.wait(lambda: machine.status()["store_messages"] == self.messages, "a full store")
         if not self.edge.is_up():

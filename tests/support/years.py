@@ -1,6 +1,5 @@
 """Gives a network of bad_days_fleet.py the traces of five years, in seconds."""
 
-import contextlib
 import json
 import struct
 import time
@@ -8,12 +7,11 @@ import time
 import client
 from file_fleet import content_id
 from fixtures import preloaded
-from hosts import ROUTER
 from net import wait_until
+from old_messages import DAY_MS, old_neighbor
 from value_host import record, values_frame
 
 SHOPS = 100
-DAY_MS = 86_400_000
 LIFE_MS = 5 * 365 * DAY_MS
 
 
@@ -57,40 +55,10 @@ def come_and_go(machine, keys):
             machine.prepare("put", "--json", input=lines.encode(), timeout=100)
 
 
-@contextlib.contextmanager
-def old_neighbor(address, host=ROUTER, **offers):
-    """Yields the link of a fake neighbor, which then leaves in good order."""
-    with client.FakePeer(host) as fake:
-        link = fake._add(client.Link(fake, True, address=address))
-        request = client.message("Peer Request", neighbors=0, urgent=True, **fake.who)
-        link.send_bytes(client.frame({**request, **offers}))
-        assert link.wait("Peer Reply")["verdict"] == "accepted"
-        yield link
-        link.ping()
-        link.send("Bye", reason="shutdown")
-        link.wait_end()
-
-
 def retire_machines(machine, count):
     """Adds the marks that `peer forget` leaves."""
     with old_neighbor(machine.address(), values=True) as link:
         link.send_bytes(values_frame(*(record(b"$till-%d" % i, deleted=1) for i in range(count))))
-
-
-def fill_stores(address, host, runs, messages):
-    """Sends a daemon so many messages in all, of so many runs, from a neighbor on that host.
-    They have expired, so they are stored but reach no consumer. Returns the runs."""
-    then, each = int(time.time() * 1000) - DAY_MS, -(-messages // runs)
-    origins = [(f"{host}:{1000 + i}", then + i) for i in range(runs)]
-    with old_neighbor(address, host, ages=True) as link:
-        link.send("Have", ranges=[], all=True)
-        for at, start in origins:
-            link.send("Have", ranges=[], ages=[[at, start, 0, each, DAY_MS]])
-            link.send_bytes(b"".join(client.frame(client.message(
-                "Message", origin=at, incarnation=start, seq=seq + 1, time=start, data="sale",
-                ttl=1000)) for seq in range(each)))
-            link.ping()
-    return origins
 
 
 def add_runs(machines, count):

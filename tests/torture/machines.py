@@ -4,9 +4,9 @@ import itertools
 
 import client
 import noise
-import years
 from clients import HOOK, Hook, Publisher, Reader
 from net import PEER
+from old_messages import fill_stores
 from world import Daemon, World, text
 
 
@@ -125,5 +125,5 @@ class FullMachines(Machines):
     def prepare(self, judge):
         judge.wait(judge.not_connected, 60, "one component")
         self.strangers.update(
-            years.fill_stores(self.places[0].address, self.hosts.observer, 300, self.capacity))
+            fill_stores(self.places[0].address, self.hosts.observer, 300, self.capacity))
         judge.wait(self.not_full, 120, "the stores are full")
