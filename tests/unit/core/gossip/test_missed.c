@@ -137,6 +137,21 @@ TEST(a_running_consumer_learns_of_runs_that_came_and_went_in_an_outage)
 	}
 }
 
+TEST(each_outage_begins_when_the_last_neighbor_was_heard)
+{
+	struct fixture *f = fixture_with_links(1);
+
+	for (unsigned i = 0; i < 2; i++) {
+		play(f, "pass 2000; jump 30000");
+		tell_gone(f, 0, 0, false);
+		play(f, "0 drops; jump 60000");
+		tell_gone(f, link_up(f, 7 + i), 70000, false);
+		play(f, "pass 2000");
+		assert_int_equal(f->node->g.missed.revision, 0);
+	}
+	fixture_free(f);
+}
+
 /* --- the node's own reports ---------------------------------------------- */
 
 static uint64_t told_gone(struct fixture *f)
