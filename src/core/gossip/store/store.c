@@ -6,6 +6,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#define LARGE_SHARE 16 /* a run is large above this fraction of the store */
+
 void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
 		uint64_t secret)
 {
@@ -399,23 +401,27 @@ static bool has_one(const struct origin *run)
 
 static bool is_guarded(const struct store *s, const struct stored *e)
 {
-	return (e->run->own && e->v.first > e->run->acked) ||
+	return (s->guards && e->run->own && e->v.first > e->run->acked) ||
 	       (e == s->growing && slice_count(&e->v) == 1);
 }
 
 /* The largest run at or below that place in the heap that may lose a message.
- */
-static const struct origin *largest_unguarded(const struct store *s,
-					      uint32_t pos)
+ * With `sparing`, it must be large, and that message must not be recent. */
+static struct origin *largest_unguarded(const struct store *s, uint32_t pos,
+					bool sparing)
 {
-	const struct origin *left, *right;
+	struct origin *left, *right;
+	const struct stored *e;
 
-	if (pos >= s->heap_n)
+	if (pos >= s->heap_n ||
+	    (sparing && s->heap[pos]->held_bytes <= s->bytes / LARGE_SHARE))
 		return NULL;
-	if (!is_guarded(s, s->heap[pos]->held_oldest))
-		return s->heap[pos];
-	left = largest_unguarded(s, 2 * pos + 1);
-	right = largest_unguarded(s, 2 * pos + 2);
+	e = s->heap[pos]->held_oldest;
+	if (!is_guarded(s, e) &&
+	    !(sparing && store_is_recent(s, e, e->v.first, NULL)))
+		return e->run;
+	left = largest_unguarded(s, 2 * pos + 1, sparing);
+	right = largest_unguarded(s, 2 * pos + 2, sparing);
 	if (left == NULL || right == NULL)
 		return left != NULL ? left : right;
 	return left->held_bytes >= right->held_bytes ? left : right;
@@ -423,8 +429,9 @@ static const struct origin *largest_unguarded(const struct store *s,
 
 const struct stored *store_first_to_go(const struct store *s)
 {
-	const struct origin *run =
-		s->guards && s->unacked > 0 ? largest_unguarded(s, 0) : NULL;
+	const struct origin *run = s->guards && s->unacked > 0
+					   ? largest_unguarded(s, 0, false)
+					   : NULL;
 
 	if (run != NULL)
 		return has_one(run) && !is_guarded(s, s->first)
@@ -460,8 +467,9 @@ static bool fits(const struct store *s, const struct slice *v)
 
 static bool may_evict(const struct store *s)
 {
-	return s->guards && s->unacked > 0 ? largest_unguarded(s, 0) != NULL
-					   : s->count > 0;
+	return s->guards && s->unacked > 0
+		       ? largest_unguarded(s, 0, false) != NULL
+		       : s->count > 0;
 }
 
 /* The spared half advances in steps of a sixteenth of the store. Otherwise a
@@ -499,15 +507,24 @@ static struct origin *oldest_unguarded(struct store *s,
 	return e->place < limit->place ? e->run : limit->run;
 }
 
+/* What is left of earlier floods goes before older messages of quiet runs. */
+static struct origin *victim(struct store *s)
+{
+	const struct stored *e = store_first_to_go(s);
+	struct origin *large;
+
+	if (has_one(e->run))
+		return oldest_unguarded(s, e);
+	if (!store_is_recent(s, e, e->v.first, NULL))
+		return e->run;
+	large = largest_unguarded(s, 0, true);
+	return large != NULL ? large : oldest_unguarded(s, e);
+}
+
 static void make_room(struct store *s, const struct slice *v)
 {
-	while (!fits(s, v) && may_evict(s)) {
-		const struct stored *e = store_first_to_go(s);
-		bool spared = has_one(e->run) ||
-			      store_is_recent(s, e, e->v.first, NULL);
-
-		drop_oldest(s, spared ? oldest_unguarded(s, e) : e->run, 1);
-	}
+	while (!fits(s, v) && may_evict(s))
+		drop_oldest(s, victim(s), 1);
 }
 
 /* --- what comes ------------------------------------------------------- */
@@ -607,8 +624,9 @@ void store_evict_for(struct store *s, struct origin *run, const struct slice *v)
 	drop_oldest(s, run, high - gone.first + 1);
 }
 
-/* Evicts the same messages as make_room would one by one, as long as the entry's
- * run remains the largest, and is spared either throughout or not at all. */
+/* Evicts the same messages as make_room would one by one, as long as the
+ * entry's run remains the largest, and is spared either throughout or not at
+ * all. */
 static void make_room_in_bulk(struct store *s, const struct stored *e,
 			      const struct slice *v)
 {
@@ -618,11 +636,13 @@ static void make_room_in_bulk(struct store *s, const struct stored *e,
 	       !is_guarded(s, run->held_oldest)) {
 		const struct stored *old = run->held_oldest;
 
-		if (store_is_recent(s, old, old->v.first, v))
+		if (store_is_recent(s, old, old->v.first, v) &&
+		    rival_bytes(s) * LARGE_SHARE + store_size(v) <= s->bytes)
 			old = oldest_unguarded(s, old)->held_oldest;
 		else if (store_is_recent(s, old, old->v.last, NULL))
 			return;
-		if (old == e || (old->run->own && old->v.last > old->run->acked))
+		if (old == e ||
+		    (old->run->own && old->v.last > old->run->acked))
 			return;
 		if (old->run == run &&
 		    run->held_bytes <= rival_bytes(s) + store_size(&old->v))

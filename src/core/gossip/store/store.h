@@ -5,7 +5,8 @@
  * run that holds most loses its oldest, so that one loud publisher cannot push
  * out the others. The oldest message of all goes instead if that run has only
  * one, or if the message is in the half of the store that arrived last: readers
- * and neighbors may still lack it. An id is a hash of the whole body
+ * and neighbors may still lack it. In the latter case other large runs lose
+ * theirs first. An id is a hash of the whole body
  * and costs more than all the rest of a message's way through a peer. It is
  * computed when somebody first asks for a message by its id, for all that are
  * held: once for each message, so that asking often costs nobody more than
@@ -37,7 +38,7 @@ struct passage {
 struct stored {
 	struct slice v;
 	struct passage came;
-	uint64_t place; /* `arrived` with its last message */
+	uint64_t place;  /* `arrived` with its last message */
 	uint64_t offset; /* `arrived_bytes` likewise */
 	struct origin *run;
 	struct hash *ids; /* of the messages from `named` on; or NULL */
@@ -52,11 +53,11 @@ struct stored {
 struct store {
 	struct slab entries;
 	struct index by_id;
-	struct stored *first;   /* utlist head, by arrival */
-	struct stored *unnamed; /* it and all after it have no ids yet */
+	struct stored *first;    /* utlist head, by arrival */
+	struct stored *unnamed;  /* it and all after it have no ids yet */
 	struct stored *unqueued; /* if set, all before it are guarded */
-	struct stored *growing; /* NULL but inside of store_put */
-	struct origin **heap;   /* runs with something held, most bytes first */
+	struct stored *growing;  /* NULL but inside of store_put */
+	struct origin **heap; /* runs with something held, most bytes first */
 	uint32_t heap_n, heap_cap;
 	uint64_t count, bytes, count_max, bytes_max;
 	uint64_t arrived, arrived_bytes; /* messages so far */

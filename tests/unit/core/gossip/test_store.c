@@ -368,11 +368,11 @@ TEST(a_burst_of_half_a_store_evicts_the_oldest_messages)
 	for (int by_bytes = 0; by_bytes < 2; by_bytes++) {
 		struct desk d;
 
-		open_desk(&d, by_bytes ? 999 : 100, by_bytes ? 20000 : 999999);
-		for (unsigned run = 0; run < 10; run++)
+		open_desk(&d, by_bytes ? 999 : 160, by_bytes ? 32000 : 999999);
+		for (unsigned run = 0; run < 16; run++)
 			put_many(&d, run, 10);
-		put_many(&d, 10, 50);
-		assert_true(has(&d, 10, 1) && has(&d, 5, 10) && !has(&d, 3, 10));
+		put_many(&d, 16, 80);
+		assert_true(has(&d, 16, 1) && has(&d, 8, 10) && !has(&d, 6, 10));
 		close_desk(&d);
 	}
 }
@@ -390,6 +390,19 @@ TEST(a_flood_spares_a_quiet_run)
 	close_desk(&d);
 }
 
+TEST(successive_floods_evict_each_other_before_a_quiet_run)
+{
+	struct desk d;
+
+	open_desk(&d, 320, 999999);
+	put_many(&d, 0, 5);
+	for (unsigned run = 1; run <= 7; run++) {
+		put_many(&d, run, 400);
+		assert_true(has(&d, 0, 1) && has(&d, run, 241));
+	}
+	close_desk(&d);
+}
+
 TEST(a_burst_passes_over_queued_messages_until_they_are_acknowledged)
 {
 	struct desk d;
@@ -399,6 +412,7 @@ TEST(a_burst_passes_over_queued_messages_until_they_are_acknowledged)
 	put_many(&d, 0, 3);
 	store_acknowledge(&d.store, d.runs[0], 3);
 	store_requeue(&d.store, d.runs[0], 1);
+	store_requeue(&d.store, d.runs[0], 2); /* acknowledges nothing */
 	assert_int_equal(d.store.unacked, 2);
 	for (unsigned run = 1; run <= 10; run++)
 		put_many(&d, run, 10);
