@@ -1,6 +1,5 @@
 """Gives a network of bad_days_fleet.py the traces of five years, in seconds."""
 
-import contextlib
 import json
 import struct
 import time
@@ -8,12 +7,11 @@ import time
 import client
 from file_fleet import content_id
 from fixtures import preloaded
-from hosts import ROUTER
 from net import wait_until
+from old_messages import DAY_MS, old_neighbor
 from value_host import record, values_frame
 
 SHOPS = 100
-DAY_MS = 86_400_000
 LIFE_MS = 5 * 365 * DAY_MS
 
 
@@ -57,23 +55,9 @@ def come_and_go(machine, keys):
             machine.prepare("put", "--json", input=lines.encode(), timeout=100)
 
 
-@contextlib.contextmanager
-def old_neighbor(machine, **offers):
-    """Yields the link of a fake neighbor, which then leaves in good order."""
-    with client.FakePeer(ROUTER) as fake:
-        link = fake._add(client.Link(fake, True, address=machine.address()))
-        request = client.message("Peer Request", neighbors=0, urgent=True, **fake.who)
-        link.send_bytes(client.frame({**request, **offers}))
-        assert link.wait("Peer Reply")["verdict"] == "accepted"
-        yield link
-        link.ping()
-        link.send("Bye", reason="shutdown")
-        link.wait_end()
-
-
 def retire_machines(machine, count):
     """Adds the marks that `peer forget` leaves."""
-    with old_neighbor(machine, values=True) as link:
+    with old_neighbor(machine.address(), values=True) as link:
         link.send_bytes(values_frame(*(record(b"$till-%d" % i, deleted=1) for i in range(count))))
 
 
@@ -84,7 +68,7 @@ def add_runs(machines, count):
     total = machines[0].status()["store_messages"] + count
     runs = [(f"10.77.2.{i % SHOPS + 1}:4000", DAY_MS + LIFE_MS * (count - 1 - i) // count)
             for i in range(count)]
-    with old_neighbor(machines[0], ages=True) as link:
+    with old_neighbor(machines[0].address(), ages=True) as link:
         link.send("Have", ranges=[], all=True)
         for part in parts(runs, 250):
             link.send("Have", ranges=[], ages=[[at, now - age, 0, 1, age] for at, age in part])

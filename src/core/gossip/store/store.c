@@ -6,6 +6,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#define LARGE_SHARE 16 /* a run is large above this fraction of the store */
+
 void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
 		uint64_t secret)
 {
@@ -206,6 +208,19 @@ void store_acknowledge(struct store *s, struct origin *run, uint64_t seq)
 		count_unacked(s, run, v, -1);
 	}
 	run->acked = seq;
+	if (run->held_oldest != NULL && s->unqueued != NULL &&
+	    run->held_oldest->place < s->unqueued->place)
+		s->unqueued = run->held_oldest;
+	unsaved_note_run(&s->unsaved, run);
+}
+
+void store_requeue(struct store *s, struct origin *run, uint64_t seq)
+{
+	for (const struct stored *e = run->held_oldest; e != NULL; e = e->newer)
+		count_unacked(s, run, e->v, -1);
+	run->acked = MIN(run->acked, seq);
+	for (const struct stored *e = run->held_oldest; e != NULL; e = e->newer)
+		count_unacked(s, run, e->v, 1);
 	unsaved_note_run(&s->unsaved, run);
 }
 
@@ -314,6 +329,8 @@ static void remove_entry(struct store *s, struct stored *e)
 	struct origin *run = e->run;
 
 	run->held_oldest = e->newer;
+	if (s->unqueued == e)
+		s->unqueued = e->next;
 	if (s->unnamed == e)
 		s->unnamed = e->next;
 	if (s->unsaved.next == e)
@@ -371,10 +388,9 @@ static void drop_oldest(struct store *s, struct origin *run, uint64_t n)
 		e->v.first += n;
 		shrink(s, e);
 	}
+	heap_down(s, run->heap_pos, run);
 	if (run->held_oldest == NULL)
 		heap_remove(s, run);
-	else
-		heap_down(s, run->heap_pos, run);
 }
 
 static bool has_one(const struct origin *run)
@@ -385,23 +401,27 @@ static bool has_one(const struct origin *run)
 
 static bool is_guarded(const struct store *s, const struct stored *e)
 {
-	return (e->run->own && e->v.first > e->run->acked) ||
+	return (s->guards && e->run->own && e->v.first > e->run->acked) ||
 	       (e == s->growing && slice_count(&e->v) == 1);
 }
 
 /* The largest run at or below that place in the heap that may lose a message.
- */
-static const struct origin *largest_unguarded(const struct store *s,
-					      uint32_t pos)
+ * With `sparing`, it must be large, and that message must not be recent. */
+static struct origin *largest_unguarded(const struct store *s, uint32_t pos,
+					bool sparing)
 {
-	const struct origin *left, *right;
+	struct origin *left, *right;
+	const struct stored *e;
 
-	if (pos >= s->heap_n)
+	if (pos >= s->heap_n ||
+	    (sparing && s->heap[pos]->held_bytes <= s->bytes / LARGE_SHARE))
 		return NULL;
-	if (!is_guarded(s, s->heap[pos]->held_oldest))
-		return s->heap[pos];
-	left = largest_unguarded(s, 2 * pos + 1);
-	right = largest_unguarded(s, 2 * pos + 2);
+	e = s->heap[pos]->held_oldest;
+	if (!is_guarded(s, e) &&
+	    !(sparing && store_is_recent(s, e, e->v.first, NULL)))
+		return e->run;
+	left = largest_unguarded(s, 2 * pos + 1, sparing);
+	right = largest_unguarded(s, 2 * pos + 2, sparing);
 	if (left == NULL || right == NULL)
 		return left != NULL ? left : right;
 	return left->held_bytes >= right->held_bytes ? left : right;
@@ -409,8 +429,9 @@ static const struct origin *largest_unguarded(const struct store *s,
 
 const struct stored *store_first_to_go(const struct store *s)
 {
-	const struct origin *run =
-		s->guards && s->unacked > 0 ? largest_unguarded(s, 0) : NULL;
+	const struct origin *run = s->guards && s->unacked > 0
+					   ? largest_unguarded(s, 0, false)
+					   : NULL;
 
 	if (run != NULL)
 		return has_one(run) && !is_guarded(s, s->first)
@@ -446,14 +467,64 @@ static bool fits(const struct store *s, const struct slice *v)
 
 static bool may_evict(const struct store *s)
 {
-	return s->guards && s->unacked > 0 ? largest_unguarded(s, 0) != NULL
-					   : s->count > 0;
+	return s->guards && s->unacked > 0
+		       ? largest_unguarded(s, 0, false) != NULL
+		       : s->count > 0;
+}
+
+/* The spared half advances in steps of a sixteenth of the store. Otherwise a
+ * flood would stay at its edge, where nothing can be evicted in bulk. */
+static bool within_half(uint64_t from, uint64_t to, uint64_t max)
+{
+	return to - to % (max / 16 + 1) <= from + max / 2;
+}
+
+bool store_is_recent(const struct store *s, const struct stored *e,
+		     uint64_t seq, const struct slice *coming)
+{
+	struct slice rest = { e->v.batch, seq, e->v.last };
+
+	return within_half(e->place - slice_count(&rest),
+			   s->arrived + (coming ? slice_count(coming) : 0),
+			   s->count_max) &&
+	       within_half(e->offset - store_size(&rest),
+			   s->arrived_bytes + (coming ? store_size(coming) : 0),
+			   s->bytes_max);
+}
+
+/* Returns the run of the oldest entry that may be evicted. `limit` is one that
+ * may. */
+static struct origin *oldest_unguarded(struct store *s,
+				       const struct stored *limit)
+{
+	struct stored *e =
+		s->guards && s->unqueued != NULL ? s->unqueued : s->first;
+
+	while (s->guards && e->place < limit->place &&
+	       is_guarded(s, e->run->held_oldest))
+		e = e->next;
+	s->unqueued = e;
+	return e->place < limit->place ? e->run : limit->run;
+}
+
+/* What is left of earlier floods goes before older messages of quiet runs. */
+static struct origin *victim(struct store *s)
+{
+	const struct stored *e = store_first_to_go(s);
+	struct origin *large;
+
+	if (has_one(e->run))
+		return oldest_unguarded(s, e);
+	if (!store_is_recent(s, e, e->v.first, NULL))
+		return e->run;
+	large = largest_unguarded(s, 0, true);
+	return large != NULL ? large : oldest_unguarded(s, e);
 }
 
 static void make_room(struct store *s, const struct slice *v)
 {
 	while (!fits(s, v) && may_evict(s))
-		drop_oldest(s, store_first_to_go(s)->run, 1);
+		drop_oldest(s, victim(s), 1);
 }
 
 /* --- what comes ------------------------------------------------------- */
@@ -553,20 +624,30 @@ void store_evict_for(struct store *s, struct origin *run, const struct slice *v)
 	drop_oldest(s, run, high - gone.first + 1);
 }
 
-/* Evicts the same messages as make_room would one by one, as long as they are
- * older ones of the entry's own run, which remains the largest. */
+/* Evicts the same messages as make_room would one by one, as long as the
+ * entry's run remains the largest, and is spared either throughout or not at
+ * all. */
 static void make_room_in_bulk(struct store *s, const struct stored *e,
 			      const struct slice *v)
 {
 	struct origin *run = e->run;
 
-	while (!fits(s, v) && s->heap[0] == run && run->held_oldest != e) {
-		struct slice gone = run->held_oldest->v;
+	while (!fits(s, v) && s->heap[0] == run &&
+	       !is_guarded(s, run->held_oldest)) {
+		const struct stored *old = run->held_oldest;
 
-		if ((run->own && gone.last > run->acked) ||
-		    run->held_bytes <= rival_bytes(s) + store_size(&gone))
+		if (store_is_recent(s, old, old->v.first, v) &&
+		    rival_bytes(s) * LARGE_SHARE + store_size(v) <= s->bytes)
+			old = oldest_unguarded(s, old)->held_oldest;
+		else if (store_is_recent(s, old, old->v.last, NULL))
 			return;
-		store_evict_for(s, run, v);
+		if (old == e ||
+		    (old->run->own && old->v.last > old->run->acked))
+			return;
+		if (old->run == run &&
+		    run->held_bytes <= rival_bytes(s) + store_size(&old->v))
+			return;
+		store_evict_for(s, old->run, v);
 	}
 }
 
