@@ -209,6 +209,16 @@ void store_acknowledge(struct store *s, struct origin *run, uint64_t seq)
 	unsaved_note_run(&s->unsaved, run);
 }
 
+void store_requeue(struct store *s, struct origin *run, uint64_t seq)
+{
+	for (const struct stored *e = run->held_oldest; e != NULL; e = e->newer)
+		count_unacked(s, run, e->v, -1);
+	run->acked = MIN(run->acked, seq);
+	for (const struct stored *e = run->held_oldest; e != NULL; e = e->newer)
+		count_unacked(s, run, e->v, 1);
+	unsaved_note_run(&s->unsaved, run);
+}
+
 void store_set_row(struct store *s, const struct origin *run, uint64_t seq,
 		   int64_t row, uint32_t saved_bytes)
 {

@@ -110,6 +110,8 @@ void store_note_unnamed(struct store *s, int64_t newest_ms);
 void store_revise(struct store *s, struct origin *run);
 /* A neighbor has the messages of an own run up to that seq. */
 void store_acknowledge(struct store *s, struct origin *run, uint64_t seq);
+/* Takes that back for the messages after that seq. */
+void store_requeue(struct store *s, struct origin *run, uint64_t seq);
 /* The entry with that message, which is held, belongs in an existing row. */
 void store_set_row(struct store *s, const struct origin *run, uint64_t seq,
 		   int64_t row, uint32_t saved_bytes);
