@@ -67,6 +67,7 @@ struct ev_seed {
 	enum seed_question question;
 	struct addr own; /* of this peer, when it asked */
 	bool answered;
+	bool unreached; /* not even its host has answered */
 	const struct msg_peer_list *list; /* of ASK_REGISTER and ASK_LIST */
 	struct msg_death death;           /* of ASK_DEATH: what was asked, */
 	enum death_verdict verdict;       /* and the verdict */

@@ -143,6 +143,8 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		overlay_on_peer_list(s, slot, &m->peer_list);
 		break;
 	case MSG_GET_DATA:
+		if (!m->get_data.graft)
+			outage_note_progress(s);
 		answer_get_data(s, slot, &m->get_data);
 		break;
 	case MSG_NOT_FOUND:
@@ -177,6 +179,9 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 	case MSG_FETCH:
 	case MSG_VALUES:
 		exchange_on_frame(s, slot, m);
+		break;
+	case MSG_VIEW:
+		outage_on_view(s, slot, &m->view);
 		break;
 	case MSG_LOOK: /* the shell answers, from node_view */
 		break;
@@ -332,6 +337,14 @@ static bool concerns_membership(const struct event *ev)
 	}
 }
 
+static bool knows_direct(const struct known *k)
+{
+	for (unsigned i = 0; i < k->n; i++)
+		if (!addr_is_relayed(&k->v[i].addr))
+			return true;
+	return false;
+}
+
 void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 	       struct effects *out)
 {
@@ -343,16 +356,19 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		dating_subscribe(&s, now_ms);
 		n->g.owed.started = true;
 		liveness_start(&s);
+		outage_start(&s, knows_direct(&n->m.known));
 		overlay_ask_seeds(&s, ROUND_JOIN);
 		break;
 	case EV_TICK:
 		tick(&s, n->expected);
 		break;
 	case EV_SEED:
-		if (ev->seed.machines != NULL)
+		if (ev->seed.machines != NULL) {
 			expected_add(n->expected, &s, ev->seed.machines);
-		else
-			overlay_on_seed(&s, &ev->seed);
+			break;
+		}
+		overlay_on_seed(&s, &ev->seed);
+		outage_on_seed(&s, &ev->seed, knows_direct(&n->m.known));
 		break;
 	case EV_REQUEST:
 		admission_on_request(&s, &ev->request);
@@ -461,6 +477,7 @@ struct value_outlook node_value_outlook(const struct node *n,
 	if (m != NULL)
 		known.company = VALUES_CUT_OFF;
 	o = exchange_outlook(&s, &known);
+	o.outage = n->g.outage.state == OUTAGE_CUT_OFF;
 	if (m != NULL)
 		strcpy(o.missing, about_split(m->about).name);
 	return o;

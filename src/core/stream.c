@@ -21,6 +21,8 @@ struct outlook node_outlook(const struct node *n)
 			     .linked = n->n.up != 0,
 			     .kept = links_keepers(&n->n) != 0,
 			     .single = g->single,
+			     .outage = g->outage.state == OUTAGE_CUT_OFF &&
+				       !g->single,
 			     .unacked = g->store.unacked,
 			     .unacked_bytes = g->store.unacked_bytes,
 			     .told = looked || g->missed.told };

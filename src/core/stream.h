@@ -52,6 +52,7 @@ struct outlook {
 	bool linked;               /* to a neighbor */
 	bool kept;                 /* to one that keeps messages */
 	bool single;               /* see EV_SINGLE */
+	bool outage;               /* taken messages stay queued (R23) */
 	bool dialing;              /* a dial is pending */
 	/* With a journal these include earlier runs; without, the size is 0. */
 	uint64_t unacked, unacked_bytes;

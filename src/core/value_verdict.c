@@ -94,7 +94,8 @@ enum write_verdict value_judge_write(const struct value_outlook *o,
 	bool held = o->taken >= w->serial;
 
 	out->unsaved = o->disk == DISK_FAILING;
-	out->queued = o->disk == DISK_WORKING && !held && !is_single(o);
+	out->queued = o->disk == DISK_WORKING && (!held || o->outage) &&
+		      !is_single(o);
 	if (o->disk != DISK_WORKING)
 		return held || (o->disk == DISK_NONE && is_single(o))
 			       ? WRITE_ACKNOWLEDGED

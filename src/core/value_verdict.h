@@ -41,6 +41,7 @@ struct value_outlook {
 	/* A machine whose values an incomplete table awaits; or empty. */
 	char missing[ABOUT_NAME_MAX + 1];
 	bool catching_up; /* a neighbor's answer to Sums is due */
+	bool outage;      /* the neighbors may be cut off too (R23) */
 };
 
 /* The inputs of the outlook that depend on the seeds, the disk and the clock.

@@ -1,7 +1,8 @@
 /* Hands over the messages of earlier runs that no neighbor has acknowledged
  * (R23). A neighbor that fetches them does not say so, and one without catch_up
  * does not fetch them. They are therefore pushed, oldest first, and a ping
- * proves their arrival. sync.c does the same for the current run. */
+ * proves their arrival. sync.c does the same for the current run, except
+ * after an outage (outage.c). */
 #include "core/gossip/gossip.h"
 
 #include <utlist.h>
@@ -25,11 +26,18 @@ void custody_forget(struct step *s, struct origin *r)
 	r->custody_prev = NULL;
 }
 
+void custody_release(struct step *s, struct origin *r, uint64_t seq)
+{
+	store_acknowledge(&s->g->store, r, seq);
+	if (r->pinned)
+		s->g->taken = larger(s->g->taken, seq);
+}
+
 /* Chooses a link that has been told the whole store. The ages must precede the
  * messages, or those would look new. */
 static link_set choose_link(const struct step *s, uint8_t *slot)
 {
-	link_set usable = tree_usable(s) & links_witnesses(s->n);
+	link_set usable = tree_usable(s) & outage_push_links(s);
 
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
 		*slot = (uint8_t)((s->g->custody.turn + i) % LINK_SLOTS);
@@ -67,7 +75,7 @@ void custody_pump(struct step *s)
 		r->pushed = r->acked;
 		if (ranges_newest(&r->held) <= r->acked)
 			custody_forget(s, r);
-		else if (to != 0 && !identity_equal(&r->id, own_run(s->n)))
+		else if (to != 0 && (!r->pinned || outage_holds(s)))
 			push(s, to, r, &left);
 	}
 	if (left.messages == PUSH_MESSAGES)
@@ -110,5 +118,5 @@ void custody_answered(struct step *s, uint8_t slot)
 		return;
 	c->awaited = 0;
 	for (struct origin *r = c->runs; r != NULL; r = r->custody_next)
-		store_acknowledge(&s->g->store, r, r->pushed);
+		custody_release(s, r, r->pushed);
 }

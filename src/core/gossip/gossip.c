@@ -596,6 +596,7 @@ void gossip_tick(struct step *s)
 	missed_tick(s);
 	sync_tick(s);
 	custody_tick(s);
+	outage_tick(s);
 }
 
 int64_t gossip_deadline(const struct step *s)
@@ -609,6 +610,8 @@ int64_t gossip_deadline(const struct step *s)
 		due = earlier(due, unnoted_deadline(s));
 	if (g->custody.awaited != 0)
 		due = earlier(due, g->custody.due_ms);
+	if (g->outage.state == OUTAGE_ENDING)
+		due = earlier(due, g->outage.look_ms);
 	if (g->finding > 0)
 		due = earlier(due, find_deadline(s));
 	return g->missed.look_ms != 0 ? earlier(due, g->missed.look_ms) : due;

@@ -92,6 +92,8 @@ struct feed {
 	bool telling, told;
 	int64_t gone_ms;
 	bool early; /* it came up soon after a time without neighbors */
+	int64_t look_ms;   /* when the open Look was sent, or 0 */
+	uint64_t look_run; /* the number of the run that it names */
 	struct walk walk;
 	struct answers answers;
 };
@@ -159,7 +161,19 @@ struct custody {
 	int64_t pushed_ms;   /* at this time */
 };
 
+struct outage {
+	enum { OUTAGE_NONE, OUTAGE_CUT_OFF, OUTAGE_ENDING } state;
+	bool knows_direct; /* a remembered neighbor is not relayed */
+	bool stalled;      /* no neighbor outside fetches the queue */
+	uint64_t silent;   /* a bit per seed that failed since the last contact */
+	uint64_t last_seq; /* the last one published while cut off */
+	int64_t contact_ms, cut_ms; /* the last request that did, or did not, arrive */
+	int64_t linked_ms;          /* when there last was a link outside */
+	int64_t progress_ms, look_ms;
+};
+
 struct gossip {
+	struct outage outage;
 	struct custody custody;
 	struct owed owed;
 	struct audit audit;
@@ -532,9 +546,24 @@ void sync_tick(struct step *s);
 /* Call it when an own run has got messages. */
 void custody_watch(struct step *s, struct origin *r);
 void custody_forget(struct step *s, struct origin *r);
+/* A neighbor has the run's messages up to that seq. */
+void custody_release(struct step *s, struct origin *r, uint64_t seq);
 void custody_pump(struct step *s);
 void custody_tick(struct step *s);
 void custody_answered(struct step *s, uint8_t slot);
+
+/* --- outage.c: own messages while no seed can be reached (R23) ---------- */
+
+void outage_start(struct step *s, bool knows_direct);
+void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct);
+void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m);
+/* A neighbor is fetching old messages, so a push would duplicate them. */
+void outage_note_progress(struct step *s);
+void outage_update(struct step *s);
+void outage_tick(struct step *s);
+/* Returns whether only a neighbor outside can release queued messages. */
+bool outage_holds(const struct step *s);
+link_set outage_push_links(const struct step *s);
 
 /* --- restore.c: the journal's contents --------------------------------- */
 

@@ -109,7 +109,7 @@ static void settle(struct step *s)
 
 	if (g->single)
 		g->taken = s->n->stats.published;
-	if (g->store.unacked == 0)
+	if (g->store.unacked == 0 || outage_holds(s))
 		return;
 	own = origins_find(&g->origins, own_run(s->n));
 	if (own != NULL)
@@ -193,6 +193,7 @@ void sync_pump(struct step *s)
 {
 	struct gossip *g = s->g;
 
+	outage_update(s);
 	settle(s);
 	custody_pump(s);
 	if (!g->syncing)

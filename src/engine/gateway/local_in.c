@@ -183,8 +183,8 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 		 r->last > h->acks.safe)
 		return false;
 	else
-		m.queued = exact && h->now.unacked > 0 && !h->now.kept &&
-			   !h->now.single;
+		m.queued = exact && h->now.unacked > 0 && !h->now.single &&
+			   (!h->now.kept || h->now.outage);
 	m.unsaved = m.state == RECEIPT_TAKEN && h->journal.failing;
 	guest_receipt(g, m, r);
 	return true;

@@ -286,6 +286,7 @@ void guest_feed(struct host *h, struct guest *g)
 					 .unsaved = h->journal.failing };
 
 		g->confirmed = h->acks.safe;
+		m.queued |= h->now.outage && !m.unsaved;
 		m.clock_off = hub_clock_is_off(h->me->hub);
 		/* After a new incarnation (R24), confirm the old run too. */
 		if (g->run.incarnation != h->now.self.incarnation)

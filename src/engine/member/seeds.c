@@ -436,11 +436,21 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 			  (unsigned long long)reply->peer_list.count);
 }
 
-static void pass_on(struct seed_job *j, enum err e, struct message *reply)
+/* A refusal proves that the host can be reached, as this host always can. */
+static bool is_unreached(const struct addr *who, enum err e)
+{
+	return e != ERR_OK && e != ERR_REFUSED && e != ERR_KEY &&
+	       e != ERR_NETWORK && e != ERR_RESET && e != ERR_CLOSED &&
+	       !addr_is_loopback(who);
+}
+
+static void pass_on(struct seed_job *j, const struct addr *who, enum err e,
+		    struct message *reply)
 {
 	struct ev_seed ev = { .question = j->question,
 			      .own = j->own,
-			      .answered = e == ERR_OK };
+			      .answered = e == ERR_OK,
+			      .unreached = is_unreached(who, e) };
 
 	if (j->question == ASK_DEATH) {
 		ev.death = j->request.death;
@@ -592,7 +602,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		known = standing_of(j->seeds, &j->seed);
 		say_leave(j->seeds, &known, &self);
 	}
-	pass_on(j, e, &reply);
+	pass_on(j, &who, e, &reply);
 	if (e == ERR_OK && j->question == ASK_REGISTER && me->is_daemon)
 		j->seeds->review(me, &j->seed, &reply.peer_list.machines, w);
 	message_clear(&reply);

@@ -93,6 +93,7 @@ static void restart(struct fixture *f, int64_t downtime_ms)
 	restore(f, (struct ev_restore){ .unnamed_ms = INT64_MIN,
 					.lost = INT64_MIN });
 	start(f);
+	f->node->g.outage.state = OUTAGE_NONE; /* see test_outage.c */
 }
 
 static struct fixture *with_store_of(uint64_t messages)

@@ -101,7 +101,7 @@ TEST(a_write_begins_only_if_something_can_acknowledge_it)
 
 TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
 {
-	enum { HELD = 1, COMMITTED = 2, SYNCED = 4, OLD = 8 };
+	enum { HELD = 1, COMMITTED = 2, SYNCED = 4, OLD = 8, OUTAGE = 16 };
 	static const struct {
 		enum value_company company;
 		enum disk_state disk;
@@ -112,6 +112,10 @@ TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
 		{ VALUES_SHARED, DISK_WORKING, HELD | COMMITTED,
 		  WRITE_ACKNOWLEDGED, false },
 		{ VALUES_SHARED, DISK_WORKING, HELD, WRITE_NEEDS_SYNC, false },
+		{ VALUES_SHARED, DISK_WORKING, HELD | COMMITTED | OUTAGE,
+		  WRITE_ACKNOWLEDGED, true },
+		{ VALUES_SINGLE, DISK_WORKING, SYNCED | OUTAGE,
+		  WRITE_ACKNOWLEDGED, false },
 		{ VALUES_SHARED, DISK_WORKING, COMMITTED | SYNCED, WRITE_WAITS,
 		  true },
 		{ VALUES_SHARED, DISK_WORKING, COMMITTED | OLD,
@@ -139,6 +143,7 @@ TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
 		unsigned facts = rows[i].facts;
 		struct value_outlook o = { .company = rows[i].company,
 					   .disk = rows[i].disk,
+					   .outage = (facts & OUTAGE) != 0,
 					   .taken = facts & HELD ? 5 : 4 };
 		struct pending_write w = { 5,
 					   VALUE_PATIENCE_MS - !(facts & OLD),

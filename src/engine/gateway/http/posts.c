@@ -126,7 +126,8 @@ static void advance(struct posts *s, bool stopping)
 			p->obstacle = obstacle != NULL ? obstacle : BUSY;
 		if (p->state == POST_PUBLISHED && p->seq <= s->acks.safe) {
 			p->state = POST_ACKNOWLEDGED;
-			p->queued = p->seq > node.taken;
+			p->queued = p->seq > node.taken ||
+				    (node.outage && !journal.failing);
 			p->unsaved = journal.failing;
 			p->clock_off = p->line.ttl_ms != 0 &&
 				       hub_clock_is_off(s->me->hub);

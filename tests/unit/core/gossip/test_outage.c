@@ -1,0 +1,272 @@
+#include "ages_fixture.h"
+#include "core/persist.h"
+#include "core/stream.h"
+
+enum { INSIDE, OUTSIDE }; /* links */
+enum kind { DIRECT, RELAYED, ALL_RELAYED };
+
+#define STORE 40
+
+static void seed_fails(struct fixture *f, unsigned seed, bool unreached)
+{
+	f->now++;
+	step(f, &(struct event){ .kind = EV_SEED,
+				 .seed = { .seed = seed,
+					   .question = ASK_LIST,
+					   .unreached = unreached } });
+}
+
+static void lose_seeds(struct fixture *f)
+{
+	play(f, "pass 5000");
+	seed_fails(f, 0, true);
+	seed_fails(f, 1, true);
+}
+
+static void link_to(struct fixture *f, uint8_t slot)
+{
+	struct msg_peer_request m = { .id = number_id(slot),
+				      .listed = true,
+				      .ages = true };
+
+	if (slot == INSIDE && addr_is_relayed(&node_self(f->node)->addr))
+		m.id.addr = relayed_addr(1);
+	assert_int_equal(request_as(f, &m), slot);
+}
+
+static struct fixture *unstarted(enum kind kind)
+{
+	struct fixture *f = fixture_new(2);
+	struct known_peer office = { number_addr(OUTSIDE), true };
+	struct node_options o = { .config = &f->config,
+				  .self = number_id(SELF),
+				  .journaled = true,
+				  .known = &office,
+				  .known_count = kind == RELAYED };
+
+	if (kind != DIRECT)
+		o.self.addr = relayed_addr(SELF);
+	f->config.gossip.store_messages = STORE;
+	f->config.overlay.dials = 1;
+	node_free(f->node);
+	f->node = node_new(&o);
+	return f;
+}
+
+static struct fixture *daemon_of(enum kind kind)
+{
+	struct fixture *f = unstarted(kind);
+
+	start(f);
+	seed_fails(f, 0, false);
+	link_to(f, INSIDE);
+	return f;
+}
+
+/* Publishes messages, which the neighbor inside acknowledges. */
+static void sell(struct fixture *f, int count)
+{
+	while (count-- > 0) {
+		play(f, "size 1000; publish");
+		step_kind(f, EV_SYNC);
+		answer_ping(f, INSIDE);
+		assert_int_equal(node_outlook(f->node).taken, stats(f).published);
+	}
+}
+
+#define assert_queued(f, n) assert_int_equal(node_outlook((f)->node).unacked, n)
+
+static void hear_view(struct fixture *f, uint8_t slot, uint64_t through)
+{
+	hear(f, slot,
+	     &(struct message){ .type = MSG_VIEW, .view.through = through });
+}
+
+static void answer_look(struct fixture *f, uint64_t through)
+{
+	assert_true(wait_said(f, MSG_LOOK, 1000));
+	assert_int_equal(said(f, MSG_LOOK)->links, link_bit(OUTSIDE));
+	assert_int_equal(sent_to(f), 0);
+	hear_view(f, OUTSIDE, through);
+}
+
+static struct fixture *with_backlog(enum kind kind)
+{
+	struct fixture *f = daemon_of(kind);
+
+	lose_seeds(f);
+	sell(f, 15);
+	seed_fails(f, 0, false);
+	assert_false(node_outlook(f->node).outage);
+	return f;
+}
+
+TEST(messages_since_the_last_contact_are_queued_once_all_seeds_are_silent)
+{
+	struct fixture *f = daemon_of(RELAYED);
+
+	sell(f, 1);
+	seed_fails(f, 1, false);
+	sell(f, 2);
+	seed_fails(f, 0, true);
+	seed_fails(f, 0, true);
+	assert_queued(f, 0);
+	seed_fails(f, 1, true);
+	assert_true(node_outlook(f->node).outage);
+	sell(f, 1);
+	play(f, "0 has me1-4; 0 sends a1-99");
+	assert_queued(f, 3);
+	fixture_free(f);
+}
+
+TEST(a_burst_before_the_outage_makes_no_publisher_wait)
+{
+	for (int alone = 0; alone < 2; alone++) {
+		struct fixture *f = daemon_of(RELAYED);
+
+		sell(f, STORE);
+		if (alone)
+			play(f, "0 drops");
+		lose_seeds(f);
+		assert_queued(f, alone ? 0 : STORE / 4);
+		fixture_free(f);
+	}
+}
+
+TEST(only_a_daemon_that_has_lost_its_backbone_queues_over_half_a_store)
+{
+	for (enum kind kind = DIRECT; kind <= ALL_RELAYED; kind++) {
+		struct fixture *f = daemon_of(kind);
+
+		lose_seeds(f);
+		sell(f, STORE / 2);
+		assert_queued(f, STORE / 2);
+		sell(f, 1);
+		assert_int_equal(node_outlook(f->node).unacked > STORE / 2,
+				 kind == RELAYED);
+		fixture_free(f);
+	}
+}
+
+TEST(a_backbone_link_ends_the_outage_without_a_seed)
+{
+	struct fixture *f = daemon_of(RELAYED);
+
+	lose_seeds(f);
+	sell(f, 1);
+	link_to(f, OUTSIDE);
+	assert_int_equal(sent_count(f, OUTSIDE), 1);
+	answer_ping(f, OUTSIDE);
+	lose_seeds(f);
+	sell(f, 1);
+	assert_queued(f, 0);
+	fixture_free(f);
+}
+
+TEST(a_new_link_inside_releases_nothing)
+{
+	for (enum kind kind = DIRECT; kind <= ALL_RELAYED; kind++) {
+		struct fixture *f = daemon_of(kind);
+
+		lose_seeds(f);
+		sell(f, 1);
+		if (kind == RELAYED)
+			seed_fails(f, 0, false);
+		play(f, "0 drops");
+		link_to(f, INSIDE);
+		sell(f, 1);
+		hear_view(f, INSIDE, 2);
+		assert_queued(f, 2);
+		fixture_free(f);
+	}
+}
+
+TEST(a_backlog_that_is_being_fetched_is_not_pushed)
+{
+	for (enum kind kind = DIRECT; kind <= ALL_RELAYED; kind++) {
+		struct fixture *f = with_backlog(kind);
+
+		link_to(f, OUTSIDE);
+		for (int i = 0; i < 200; i++) {
+			assert_int_equal(sent_to(f), 0);
+			play(f, "1 asks a1");
+			answer_look(f, 0);
+		}
+		for (uint64_t seq = 1; seq <= 15; seq++) {
+			assert_queued(f, 15);
+			sell(f, 1);
+			answer_look(f, seq);
+			assert_int_equal(sent_to(f), 0);
+		}
+		assert_queued(f, 0);
+		fixture_free(f);
+	}
+}
+
+TEST(a_backlog_that_is_not_fetched_is_pushed)
+{
+	for (int answers = 0; answers < 2; answers++) {
+		struct fixture *f = with_backlog(RELAYED);
+
+		link_to(f, OUTSIDE);
+		for (int i = 0; answers && i < 4; i++)
+			answer_look(f, 0);
+		assert_true(answers || tick_heard_until(f, EF_SEND, 60000));
+		assert_int_equal(sent_count(f, OUTSIDE), 15);
+		answer_ping(f, OUTSIDE);
+		assert_queued(f, 0);
+		fixture_free(f);
+	}
+}
+
+TEST(any_neighbor_suffices_two_minutes_after_a_seed_is_back)
+{
+	struct fixture *f = with_backlog(DIRECT);
+
+	play(f, "pass 119000");
+	assert_queued(f, 15);
+	play(f, "pass 1000");
+	assert_queued(f, 0);
+	fixture_free(f);
+}
+
+/* The earlier run may have ended before it noticed the outage. */
+TEST(the_queue_outlasts_a_restart)
+{
+	for (uint64_t acked = 1; acked <= 2; acked++) {
+		struct fixture *f = unstarted(RELAYED);
+		struct saved_run run = { other_run(1), .own = true, .acked = acked };
+		struct ev_restore part = { .run = &run };
+		struct event ev = { .kind = EV_RESTORE, .restore = &part };
+
+		node_step(f->node, f->now, &ev, &f->fx);
+		for (uint64_t seq = 1; seq <= 2; seq++) {
+			struct saved_batch b = { .came_ms = (int64_t)seq * 100000,
+						 .own = true };
+
+			b.v = batch_all(batch_of(&run.id, seq, seq, "sale"));
+			part = (struct ev_restore){ .batch = &b };
+			node_step(f->node, f->now, &ev, &f->fx);
+			batch_release(b.v.batch);
+		}
+		start(f);
+		link_to(f, INSIDE);
+		answer_ping(f, INSIDE);
+		assert_queued(f, 2 - acked);
+		lose_seeds(f);
+		assert_queued(f, 1);
+		link_to(f, OUTSIDE);
+		answer_ping(f, OUTSIDE);
+		assert_queued(f, 0);
+		fixture_free(f);
+	}
+}
+
+TEST(a_peer_without_a_journal_reports_no_outage)
+{
+	struct fixture *f = fixture_with_links(1);
+
+	seed_fails(f, 0, true);
+	assert_false(node_outlook(f->node).outage);
+	fixture_free(f);
+}
