@@ -89,7 +89,7 @@ bool input_join(struct input *in)
 	       "unconfirmed: no neighbor said that it has all messages");
 	if (b.queued)
 		complain("peer: %squeued on this machine until a neighbor "
-			 "answers\n",
+			 "answers and a seed is reachable\n",
 			 all ? "" : "earlier messages are ");
 	input_free(in);
 	return all || !o->send;
