@@ -182,6 +182,7 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		break;
 	case MSG_VIEW:
 		outage_on_view(s, slot, &m->view);
+		sync_pump(s);
 		break;
 	case MSG_LOOK: /* the shell answers, from node_view */
 		break;
@@ -345,6 +346,16 @@ static bool knows_direct(const struct known *k)
 	return false;
 }
 
+static void on_seed(struct step *s, const struct ev_seed *ev)
+{
+	overlay_on_seed(s, ev);
+	if (!s->g->store.unsaved.enabled || s->n->stopped ||
+	    ev->question == ASK_DEATH)
+		return;
+	outage_on_seed(s, ev, knows_direct(&s->m->known));
+	sync_pump(s);
+}
+
 void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 	       struct effects *out)
 {
@@ -363,12 +374,10 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		tick(&s, n->expected);
 		break;
 	case EV_SEED:
-		if (ev->seed.machines != NULL) {
+		if (ev->seed.machines != NULL)
 			expected_add(n->expected, &s, ev->seed.machines);
-			break;
-		}
-		overlay_on_seed(&s, &ev->seed);
-		outage_on_seed(&s, &ev->seed, knows_direct(&n->m.known));
+		else
+			on_seed(&s, &ev->seed);
 		break;
 	case EV_REQUEST:
 		admission_on_request(&s, &ev->request);

@@ -37,7 +37,8 @@ void custody_release(struct step *s, struct origin *r, uint64_t seq)
  * messages, or those would look new. */
 static link_set choose_link(const struct step *s, uint8_t *slot)
 {
-	link_set usable = tree_usable(s) & outage_push_links(s);
+	link_set usable = tree_usable(s) & links_witnesses(s->n) &
+			  (link_set)~s->g->custody.barred;
 
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
 		*slot = (uint8_t)((s->g->custody.turn + i) % LINK_SLOTS);
@@ -75,7 +76,7 @@ void custody_pump(struct step *s)
 		r->pushed = r->acked;
 		if (ranges_newest(&r->held) <= r->acked)
 			custody_forget(s, r);
-		else if (to != 0 && (!r->pinned || outage_holds(s)))
+		else if (to != 0 && (!r->pinned || c->holds))
 			push(s, to, r, &left);
 	}
 	if (left.messages == PUSH_MESSAGES)

@@ -596,7 +596,11 @@ void gossip_tick(struct step *s)
 	missed_tick(s);
 	sync_tick(s);
 	custody_tick(s);
-	outage_tick(s);
+	if (s->g->outage.state == OUTAGE_ENDING &&
+	    s->now >= s->g->outage.look_ms) {
+		outage_tick(s);
+		sync_pump(s);
+	}
 }
 
 int64_t gossip_deadline(const struct step *s)

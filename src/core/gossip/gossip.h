@@ -159,6 +159,8 @@ struct custody {
 	int64_t due_ms;      /* of the awaited answer */
 	bool bulky;          /* more than BULKY_BYTES were pushed, */
 	int64_t pushed_ms;   /* at this time */
+	bool holds;          /* only a neighbor outside can acknowledge them */
+	link_set barred;     /* links that get no push meanwhile */
 };
 
 struct outage {
@@ -559,11 +561,9 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m);
 /* A neighbor is fetching old messages, so a push would duplicate them. */
 void outage_note_progress(struct step *s);
-void outage_update(struct step *s);
 void outage_tick(struct step *s);
-/* Returns whether only a neighbor outside can release queued messages. */
-bool outage_holds(const struct step *s);
-link_set outage_push_links(const struct step *s);
+/* Sets `holds` and `barred` of the custody; sync_pump calls it. */
+void outage_update(struct step *s);
 
 /* --- restore.c: the journal's contents --------------------------------- */
 

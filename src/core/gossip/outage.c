@@ -30,7 +30,7 @@ static link_set outside_links(const struct step *s)
 	return set & links_witnesses(s->n);
 }
 
-bool outage_holds(const struct step *s)
+static bool holds(const struct step *s)
 {
 	const struct store *t = &s->g->store;
 
@@ -38,15 +38,6 @@ bool outage_holds(const struct step *s)
 	       (relies_on_backbone(s) ||
 		(t->unacked <= t->count_max / 2 &&
 		 t->unacked_bytes <= t->bytes_max / 2));
-}
-
-link_set outage_push_links(const struct step *s)
-{
-	if (!outage_holds(s))
-		return links_witnesses(s->n);
-	return s->g->outage.stalled || s->g->store.unacked_bytes <= BULKY_BYTES
-		       ? outside_links(s)
-		       : outside_links(s) & (link_set)~s->g->owed.links;
 }
 
 /* Queues the own messages since the last contact again. Most may have arrived,
@@ -104,9 +95,6 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 {
 	struct outage *o = &s->g->outage;
 
-	if (!s->g->store.unsaved.enabled || s->n->stopped ||
-	    ev->question == ASK_DEATH)
-		return;
 	o->knows_direct = knows_direct;
 	o->silent = ev->unreached ? o->silent | UINT64_C(1) << ev->seed : 0;
 	if (!ev->unreached) {
@@ -122,22 +110,31 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 		if (links_witnesses(s->n) != 0)
 			requeue(s);
 	}
-	sync_pump(s);
 }
 
+static bool has_backlog(const struct gossip *g)
+{
+	for (struct origin *r = g->custody.runs; r != NULL; r = r->custody_next)
+		if (r->acked < (r->pinned ? g->outage.last_seq
+					  : ranges_newest(&r->held)))
+			return true;
+	return false;
+}
+
+/* Links without ages lead to releases that cannot answer the Look. */
 void outage_update(struct step *s)
 {
+	struct custody *c = &s->g->custody;
 	struct outage *o = &s->g->outage;
 
 	if (o->state == OUTAGE_CUT_OFF && outside_links(s) != 0)
 		reconnect(s);
-	if (o->state != OUTAGE_ENDING)
-		return;
-	for (struct origin *r = s->g->custody.runs; r; r = r->custody_next)
-		if (r->acked < (r->pinned ? o->last_seq
-					  : ranges_newest(&r->held)))
-			return;
-	o->state = OUTAGE_NONE;
+	if (o->state == OUTAGE_ENDING && !has_backlog(s->g))
+		o->state = OUTAGE_NONE;
+	c->holds = holds(s);
+	c->barred = c->holds ? (link_set)~outside_links(s) : 0;
+	if (c->holds && !o->stalled && s->g->store.unacked_bytes > BULKY_BYTES)
+		c->barred |= s->g->owed.links;
 }
 
 /* Asks about the oldest queued message. A View does not name its run, so each
@@ -174,20 +171,18 @@ void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m)
 		outage_note_progress(s);
 	}
 	s->g->outage.stalled |= asked_ms - s->g->outage.progress_ms >= STALL_MS;
-	sync_pump(s);
-	if (s->g->custody.runs != r)
+	if (r->acked >= ranges_newest(&r->held)) {
+		custody_forget(s, r);
 		look(s, slot);
+	}
 }
 
 void outage_tick(struct step *s)
 {
 	struct outage *o = &s->g->outage;
-	link_set outside;
+	link_set outside = outside_links(s);
 
-	if (o->state != OUTAGE_ENDING || s->now < o->look_ms)
-		return;
 	o->look_ms = s->now + LOOK_MS;
-	outside = outside_links(s);
 	if (outside != 0)
 		o->linked_ms = s->now;
 	else if (s->now - o->linked_ms >= NO_LINK_MS)
@@ -195,7 +190,6 @@ void outage_tick(struct step *s)
 	else
 		outage_note_progress(s);
 	o->stalled |= s->now - o->progress_ms >= NO_VIEW_MS;
-	sync_pump(s);
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if ((outside & tree_usable(s) & s->g->owed.links & link_bit(i)) != 0)
 			look(s, i);

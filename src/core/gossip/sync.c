@@ -109,7 +109,7 @@ static void settle(struct step *s)
 
 	if (g->single)
 		g->taken = s->n->stats.published;
-	if (g->store.unacked == 0 || outage_holds(s))
+	if (g->store.unacked == 0 || g->custody.holds)
 		return;
 	own = origins_find(&g->origins, own_run(s->n));
 	if (own != NULL)

@@ -7,7 +7,7 @@
 #define OUTLOOK(table, exchange, company, disk)                       \
 	{                                                             \
 		TABLE_##table, EXCHANGE_##exchange, VALUES_##company, \
-			DISK_##disk, 0, "", false                     \
+			DISK_##disk, 0, "", false, false              \
 	}
 
 static int read_status(const struct value_outlook *o, enum value_action action,
