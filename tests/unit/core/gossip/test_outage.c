@@ -262,6 +262,42 @@ TEST(the_queue_outlasts_a_restart)
 	}
 }
 
+TEST(half_a_store_is_also_measured_in_bytes)
+{
+	struct fixture *f = with_backlog(DIRECT);
+
+	f->node->g.store.bytes_max = 2 * node_outlook(f->node).unacked_bytes;
+	sell(f, 1);
+	assert_true(node_outlook(f->node).unacked <= 1);
+	fixture_free(f);
+}
+
+TEST(a_neighbor_that_keeps_nothing_does_not_end_the_outage)
+{
+	struct fixture *f = daemon_of(RELAYED);
+	struct msg_peer_request m = { .id = number_id(OUTSIDE),
+				      .listed = true,
+				      .says_keeps = true };
+
+	lose_seeds(f);
+	assert_int_equal(request_as(f, &m), OUTSIDE);
+	sell(f, 1);
+	assert_true(node_outlook(f->node).outage);
+	fixture_free(f);
+}
+
+TEST(a_view_of_another_run_releases_nothing)
+{
+	struct fixture *f = with_backlog(RELAYED);
+
+	link_to(f, OUTSIDE);
+	assert_true(wait_said(f, MSG_LOOK, 1000));
+	f->node->g.links[OUTSIDE].look_run++;
+	hear_view(f, OUTSIDE, 15);
+	assert_queued(f, 15);
+	fixture_free(f);
+}
+
 TEST(a_peer_without_a_journal_reports_no_outage)
 {
 	struct fixture *f = fixture_with_links(1);
