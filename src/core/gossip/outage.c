@@ -4,7 +4,7 @@
  * custody.c pushes them only if it does not, so they cross the line once. */
 #include "core/gossip/gossip.h"
 
-#define UNNOTICED_MS 90000 /* an outage may last this long before it is seen */
+#define MARGIN_MS 90000 /* to cross a slow line, or to notice an outage */
 #define LOOK_MS 1000
 #define STALL_MS 3000     /* without progress, the neighbor is not fetching */
 #define NO_VIEW_MS 60000  /* likewise, if it answers no Look */
@@ -40,7 +40,7 @@ static bool holds(const struct step *s)
 		 t->unacked_bytes <= t->bytes_max / 2));
 }
 
-/* Queues the own messages since the last contact again. Most may have arrived,
+/* Queues own messages again that the outage may have hit. Most have arrived,
  * so they get only a quarter of the store, and make no publisher wait. */
 static void requeue(struct step *s)
 {
@@ -52,7 +52,7 @@ static void requeue(struct step *s)
 		e = e->prev;
 		count += e->run->own ? slice_count(&e->v) : 0;
 		bytes += e->run->own ? store_size(&e->v) : 0;
-		if (e->came.at_ms < s->g->outage.contact_ms ||
+		if (e->came.at_ms < s->g->outage.contact_ms - MARGIN_MS ||
 		    count > t->count_max / 4 || bytes > t->bytes_max / 4)
 			break;
 	}
@@ -70,7 +70,7 @@ void outage_start(struct step *s, bool knows_direct)
 
 	o->knows_direct = knows_direct;
 	if (first != NULL)
-		o->contact_ms = first->prev->came.at_ms - UNNOTICED_MS;
+		o->contact_ms = first->prev->came.at_ms;
 	if (s->g->store.unacked > 0 && s->n->config->seed_count > 0)
 		o->state = OUTAGE_CUT_OFF;
 }

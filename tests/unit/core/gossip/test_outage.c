@@ -106,8 +106,11 @@ TEST(messages_since_the_last_contact_are_queued_once_all_seeds_are_silent)
 	struct fixture *f = daemon_of(RELAYED);
 
 	sell(f, 1);
+	play(f, "pass 10000");
+	sell(f, 1); /* it may still be crossing a slow line */
+	play(f, "pass 85000");
 	seed_fails(f, 1, false);
-	sell(f, 2);
+	sell(f, 1);
 	seed_fails(f, 0, true);
 	seed_fails(f, 0, true);
 	assert_queued(f, 0);
