@@ -166,6 +166,7 @@ struct custody {
 struct outage {
 	enum { OUTAGE_NONE, OUTAGE_CUT_OFF, OUTAGE_ENDING } state;
 	bool knows_direct; /* a remembered neighbor is not relayed */
+	bool isolated;     /* no backbone was near when a seed last failed */
 	bool stalled;      /* no neighbor outside fetches the queue */
 	uint64_t silent;   /* a bit per seed that failed since the last contact */
 	uint64_t last_seq; /* the last one published while cut off */

@@ -30,12 +30,23 @@ static link_set outside_links(const struct step *s)
 	return set & links_witnesses(s->n);
 }
 
+/* Returns whether the backbone is reached, but only through relayed neighbors.
+ * That lasts if its members are full (R28). */
+static bool is_bridged(const struct step *s)
+{
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (s->n->links[i].up && s->n->links[i].keeper_hops > 0)
+			return outside_links(s) == 0;
+	return false;
+}
+
 static bool holds(const struct step *s)
 {
 	const struct store *t = &s->g->store;
 
 	return s->g->outage.state != OUTAGE_NONE && !s->g->single &&
-	       (relies_on_backbone(s) ||
+	       ((relies_on_backbone(s) &&
+		 (s->g->outage.isolated || !is_bridged(s))) ||
 		(t->unacked <= t->count_max / 2 &&
 		 t->unacked_bytes <= t->bytes_max / 2));
 }
@@ -105,6 +116,7 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 			   s->n->config->seed_count &&
 		   (!relies_on_backbone(s) || outside_links(s) == 0)) {
 		o->state = OUTAGE_CUT_OFF;
+		o->isolated = !is_bridged(s);
 		o->cut_ms = s->now - s->n->config->overlay.seed_timeout_ms;
 		s->g->custody.awaited = 0;
 		if (links_witnesses(s->n) != 0)

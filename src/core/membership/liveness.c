@@ -33,7 +33,9 @@ static void send_reply(struct step *s, uint8_t slot, uint64_t nonce)
 		.id = s->n->self,
 		.neighbors = links_count(s->n),
 	};
-	if (s->n->transient && l->transient)
+	if (s->n->transient == l->transient &&
+	    (l->transient || (addr_is_relayed(&s->n->self.addr) &&
+			      addr_is_relayed(&l->info.id.addr))))
 		reply->liveliness_reply.keeper_hops =
 			links_keeper_hops(s->n, slot);
 }

@@ -38,13 +38,15 @@ uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except)
 {
 	uint8_t least = KEEPER_HOPS_MAX;
 
-	if ((links_keepers(n) & ~link_bit(except)) != 0)
-		return 1;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		uint8_t hops = n->links[i].keeper_hops;
+		const struct link_state *l = &n->links[i];
 
-		if (i != except && n->links[i].up && hops > 0 && hops < least)
-			least = hops;
+		if (i == except || !l->up)
+			continue;
+		if (!l->transient && (n->transient || l->backbone))
+			return 1;
+		if (l->keeper_hops > 0 && l->keeper_hops < least)
+			least = l->keeper_hops;
 	}
 	return least < KEEPER_HOPS_MAX ? (uint8_t)(least + 1) : 0;
 }

@@ -63,7 +63,7 @@ struct link_state {
 	bool require_signed;
 	bool values;         /* both ends hold values */
 	bool ids;            /* and compare them by Get Ids */
-	uint8_t keeper_hops; /* of a transient peer, as it last reported */
+	uint8_t keeper_hops; /* as it last reported */
 };
 
 struct neighbors {
@@ -94,7 +94,7 @@ link_set links_keepers(const struct neighbors *n);
  * transient neighbors that are near a keeper. */
 link_set links_witnesses(const struct neighbors *n);
 /* Returns the hops to a keeper without using that link, or 0 if none is
- * near. */
+ * near. For a peer that is a keeper itself, only the backbone counts. */
 uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except);
 unsigned links_count(const struct neighbors *n);
 unsigned links_dialed(const struct neighbors *n);

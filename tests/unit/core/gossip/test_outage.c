@@ -301,6 +301,50 @@ TEST(a_view_of_another_run_releases_nothing)
 	fixture_free(f);
 }
 
+static void hear_hops(struct fixture *f, uint64_t hops)
+{
+	hear(f, INSIDE,
+	     &(struct message){ .type = MSG_LIVELINESS_REPLY,
+				.liveliness_reply.keeper_hops = hops });
+	step_kind(f, EV_SYNC);
+}
+
+TEST(no_publisher_waits_if_the_backbone_is_reached_through_a_neighbor)
+{
+	struct fixture *f = daemon_of(RELAYED);
+
+	lose_seeds(f);
+	sell(f, STORE / 2 + 1);
+	hear_hops(f, 1); /* the line may just have returned */
+	assert_queued(f, STORE / 2 + 1);
+	seed_fails(f, 0, true);
+	assert_queued(f, 0);
+	hear_hops(f, 0);
+	sell(f, STORE / 2 + 1);
+	assert_queued(f, STORE / 2 + 1);
+	fixture_free(f);
+}
+
+static uint64_t reported_hops(struct fixture *f)
+{
+	hear(f, INSIDE, &(struct message){ .type = MSG_LIVELINESS });
+	return said(f, MSG_LIVELINESS_REPLY)->say.liveliness_reply.keeper_hops;
+}
+
+TEST(relayed_neighbors_report_their_distance_to_the_backbone)
+{
+	struct fixture *f = daemon_of(RELAYED);
+	struct msg_peer_request m = { .id = { 1, relayed_addr(2) } };
+
+	link_to(f, OUTSIDE);
+	assert_int_equal(request_as(f, &m), 2);
+	assert_int_equal(reported_hops(f), 1);
+	play(f, "1 drops");
+	hear_hops(f, 1);
+	assert_int_equal(reported_hops(f), 0);
+	fixture_free(f);
+}
+
 TEST(a_peer_without_a_journal_reports_no_outage)
 {
 	struct fixture *f = fixture_with_links(1);
