@@ -165,7 +165,7 @@ struct custody {
 
 struct outage {
 	enum { OUTAGE_NONE, OUTAGE_CUT_OFF, OUTAGE_ENDING } state;
-	bool knows_direct; /* a remembered neighbor is not relayed */
+	bool knows_direct; /* the network has a member that is not relayed */
 	bool isolated;     /* no backbone was near when a seed last failed */
 	bool stalled;      /* no neighbor outside fetches the queue */
 	uint64_t silent;   /* a bit per seed that failed since the last contact */

@@ -106,7 +106,7 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 {
 	struct outage *o = &s->g->outage;
 
-	o->knows_direct = knows_direct;
+	o->knows_direct |= knows_direct;
 	o->silent = ev->unreached ? o->silent | UINT64_C(1) << ev->seed : 0;
 	if (!ev->unreached) {
 		o->contact_ms = s->now;
@@ -139,6 +139,8 @@ void outage_update(struct step *s)
 	struct custody *c = &s->g->custody;
 	struct outage *o = &s->g->outage;
 
+	if (!o->knows_direct && addr_is_relayed(&s->n->self.addr))
+		o->knows_direct = is_bridged(s);
 	if (o->state == OUTAGE_CUT_OFF && outside_links(s) != 0)
 		reconnect(s);
 	if (o->state == OUTAGE_ENDING && !has_backlog(s->g))

@@ -345,6 +345,18 @@ TEST(relayed_neighbors_report_their_distance_to_the_backbone)
 	fixture_free(f);
 }
 
+TEST(a_daemon_that_never_had_a_direct_neighbor_can_lose_the_backbone)
+{
+	struct fixture *f = daemon_of(ALL_RELAYED);
+
+	hear_hops(f, 1);
+	hear_hops(f, 0);
+	lose_seeds(f);
+	sell(f, STORE / 2 + 1);
+	assert_queued(f, STORE / 2 + 1);
+	fixture_free(f);
+}
+
 TEST(a_peer_without_a_journal_reports_no_outage)
 {
 	struct fixture *f = fixture_with_links(1);
