@@ -24,6 +24,7 @@ struct sub_event {
 	enum sub_kind kind;
 	enum claim claim; /* GAP, from the source */
 	bool evicted;     /* GAP: they reached the store, but were not read */
+	bool repeated;    /* SKIPPED: they were passed on long ago */
 	struct batch *batch; /* MESSAGES; otherwise NULL */
 	int64_t offset; /* MESSAGES from node_read: their positions minus seqs
 			 */

@@ -124,7 +124,9 @@ static void on_taken(void *ctx, const struct sub_event *e)
 
 	if (e->kind == SUB_MESSAGES)
 		range.last = range.first;
-	if (e->kind == SUB_SKIPPED)
+	if (e->repeated)
+		resume_renew(run->resume, &range);
+	else if (e->kind == SUB_SKIPPED)
 		resume_record(run->resume, &range);
 	else
 		resume_note(run->resume,

@@ -27,6 +27,7 @@ struct track {
 	struct ranges excluded;
 	uint64_t newest;   /* the last seq that was passed on in order */
 	uint64_t expected; /* later runs at its address wait up to this seq */
+	uint64_t recorded; /* runs_seen at its last entry for the checkpoint */
 	bool waits;        /* for an earlier run at its address */
 	bool resumed;      /* it is in the checkpoint */
 	bool from_start;   /* see is_owed */
@@ -204,9 +205,26 @@ static bool enter(struct ledger *l, struct track *t, const struct sub_event *e)
 		    (e->kind != SUB_GAP &&
 		     ranges_insert(&t->had, v.first, v.last) != ERR_OK))
 			return false;
+		t->recorded = l->runs_seen;
 		pass_on(l, t, &part);
 	}
 	return true;
+}
+
+/* Passes on duplicates of a long idle run as skipped, so that the checkpoint
+ * keeps the run. No size of checkpoint would suffice otherwise: restarting
+ * nodes with full tables fetch dropped runs from each other again and again. */
+static void renew(struct ledger *l, struct track *t, const struct range *r)
+{
+	struct sub_event e = { .kind = SUB_SKIPPED, .repeated = true };
+	struct span v;
+
+	if (l->runs_seen - t->recorded <= l->runs_max / 2 || t->held != NULL ||
+	    !ranges_overlap(&t->had, r->first, r->last, &v))
+		return;
+	t->recorded = ++l->runs_seen;
+	e.range = (struct range){ t->run, v.first, v.last };
+	l->emit(l->ctx, &e);
 }
 
 static bool give_up(struct ledger *l, struct track *t, struct span v)
@@ -292,8 +310,8 @@ void ledger_free(struct ledger *l)
 	l->forgotten = NULL;
 }
 
-/* Remembers how far a forgotten run was complete, so that its beginning does
- * not look like a hole if the run returns. */
+/* Remembers how far a forgotten run was complete, so that its beginning is
+ * neither a hole nor new if the run returns. */
 static void remember(struct ledger *l, const struct track *t)
 {
 	if (l->forgotten == NULL) {
@@ -310,8 +328,8 @@ static void recall(const struct ledger *l, struct track *t)
 	if (l->forgotten == NULL)
 		return;
 	t->newest = retired_last(l->forgotten, &t->run, &t->unsigned_had);
-	if (t->newest > 0)
-		(void)!ranges_insert(&t->done, 1, t->newest);
+	if (t->newest > 0 && ranges_insert(&t->done, 1, t->newest) == ERR_OK)
+		(void)!ranges_insert(&t->had, 1, t->newest);
 }
 
 static void forget_oldest(struct ledger *l)
@@ -347,6 +365,7 @@ static struct track *add_track(struct ledger *l, const struct identity *run,
 		free(t);
 		return NULL;
 	}
+	l->runs_seen++;
 	recall(l, t);
 	t->waits = holds_up_successor(predecessor(t));
 	return t;
@@ -400,8 +419,10 @@ bool ledger_put(struct ledger *l, const struct sub_event *e)
 	t = track_of(l, &r->run);
 	if (t == NULL)
 		return false;
-	if (e->batch != NULL)
+	if (e->batch != NULL) {
 		note_signer(l, t, e->batch);
+		renew(l, t, r);
+	}
 	if (e->kind == SUB_OWN)
 		good = ranges_insert(&t->excluded, r->first, r->last) == ERR_OK;
 	else if (e->kind == SUB_NOT_OWN)
@@ -422,6 +443,7 @@ bool ledger_resume(struct ledger *l, const struct range *r)
 	if (t == NULL)
 		return false;
 	t->resumed = true;
+	t->recorded = l->runs_seen;
 	if (t->had.n >= HOLES_MAX / 2)
 		return ranges_insert(&t->excluded, r->first, r->last) == ERR_OK;
 	if (ranges_insert(&t->had, r->first, r->last) != ERR_OK ||

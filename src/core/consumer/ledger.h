@@ -28,6 +28,7 @@ struct ledger {
 
 	bool behind; /* between SUB_BEHIND and SUB_CURRENT */
 	uint64_t held;
+	uint64_t runs_seen; /* counts added and renewed runs */
 	struct track *table, *by_use, *with_holes;
 	struct lineage lineage;    /* only if order matters */
 	struct retired *forgotten; /* last complete seq of evicted runs */

@@ -69,6 +69,16 @@ void resume_note(struct resume *r, const struct range *range)
 	mutex_unlock(&r->mu);
 }
 
+void resume_renew(struct resume *r, const struct range *range)
+{
+	if (r == NULL)
+		return;
+	mutex_lock(&r->mu);
+	add_range(r->uncommitted ? &r->noted : &r->recorded, range);
+	mutex_unlock(&r->mu);
+	(void)!eventfd_write(r->wake_fd, 1);
+}
+
 /* Moves a list into the file's buffer. Returns false if it had dropped ranges.
  */
 static bool collect(struct resume *r, struct buf *list)
@@ -209,6 +219,7 @@ enum err resume_open(struct resume **out, const struct resume_options *o,
 				       .verb = o->verb,
 				       .log = &me->log,
 				       .output_fd = o->output_fd,
+				       .runs_max = me->config->gossip.runs_max,
 				       .since = node->self.incarnation };
 	if (r->file.since > now_ms) /* the clock was set back */
 		r->file.since = now_ms;

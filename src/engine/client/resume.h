@@ -49,6 +49,8 @@ void resume_close(struct resume *r);
 void resume_record(struct resume *r, const struct range *range);
 /* Notes an event that counts once it is committed. range may be NULL. */
 void resume_note(struct resume *r, const struct range *range);
+/* Records delivered messages again, but not ahead of a pending commit. */
+void resume_renew(struct resume *r, const struct range *range);
 /* Writes all noted ranges, and may wait for the disk. ERR_FULL: some were
  * dropped; ERR_SYSTEM with errno, and the path of the file in *why. */
 enum err MUST_CHECK resume_commit(struct resume *r, struct buf *why);

@@ -13,11 +13,13 @@
 #include <unistd.h>
 
 #define HEAD "seedpeer-printed-1 " /* and since when */
-#define FILE_MAX (UINT64_C(16) << 20)
+#define FILE_MAX (UINT64_C(1) << 30)
 #define GROWN_BYTES (UINT64_C(1) << 20) /* then it is written anew, shorter */
-/* In the file; the longest idle ones go first. As many as a node knows runs, by
- * default: what others still have of the rest is printed at each start. */
-#define MARKS_MAX 65536
+/* The file keeps twice as many marks as a node has runs, within these limits,
+ * because other nodes still hold runs that this one has dropped. The lower
+ * limit fits into the 16 MiB that releases before 0.9.0 read. */
+#define MARKS_MIN 131072
+#define MARKS_MAX (FILE_MAX / 128)
 #define PENDING_MAX (UINT64_C(4) << 20) /* bytes; for a disk that hangs */
 #define SEAL_HEX 8 /* digits of its hash at the end of a line */
 
@@ -48,7 +50,19 @@ static int by_place(const void *a, const void *b)
 {
 	const struct mark *x = a, *y = b;
 
-	return (x->place > y->place) - (x->place < y->place);
+	return x->place == y->place ? by_run(a, b)
+				    : (x->place > y->place ? 1 : -1);
+}
+
+/* Gives all marks of a run its latest place. They are sorted by run. */
+static void keep_runs_together(struct mark *v, size_t n)
+{
+	for (size_t i = 1; i < n; i++)
+		if (identity_equal(&v[i].range.run, &v[i - 1].range.run))
+			v[i].place = MAX(v[i].place, v[i - 1].place);
+	for (size_t i = n - 1; i > 0; i--)
+		if (identity_equal(&v[i].range.run, &v[i - 1].range.run))
+			v[i - 1].place = v[i].place;
 }
 
 /* Those that overlap or touch become one, in the place of the latest. */
@@ -72,16 +86,18 @@ static void merge(struct buf *b)
 		m->place = MAX(m->place, v[i].place);
 	}
 	b->len = (kept + 1) * sizeof *v;
+	keep_runs_together(v, kept + 1);
 	qsort(v, kept + 1, sizeof *v, by_place);
 }
 
 /* Of a run that is forgotten nothing may be called missing later. */
 static void forget_surplus(struct checkpoint *t, struct buf *b)
 {
+	size_t max = (size_t)MIN(MAX(2 * t->runs_max, MARKS_MIN), MARKS_MAX);
 	size_t n, over;
 	const struct mark *v = marks(b, &n);
 
-	over = n > MARKS_MAX ? n - MARKS_MAX : 0;
+	over = n > max ? n - max : 0;
 	for (size_t i = 0; i < over; i++)
 		t->since = MAX(t->since, v[i].range.run.incarnation);
 	buf_drop(b, over * sizeof *v);
@@ -354,7 +370,7 @@ enum err checkpoint_open(struct checkpoint *t, struct buf *ranges,
 
 void checkpoint_add(struct checkpoint *t, const struct range *r)
 {
-	struct mark m = { .range = *r };
+	struct mark m = { *r, t->unwritten.len };
 
 	if (t->state == NULL)
 		return;

@@ -18,6 +18,7 @@ struct checkpoint {
 	struct log *const *log; /* it may be opened later */
 	int output_fd;          /* synced before the file is compacted; or -1 */
 	uint64_t since; /* the consumer's start, unless the file has one */
+	uint64_t runs_max; /* [gossip] max_runs */
 
 	/* The last time at which the consumer was up to date, in ms since 1970;
 	 * 0: unknown. The consumer updates it. */

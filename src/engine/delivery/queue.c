@@ -37,6 +37,7 @@ static bool continues(const struct sub_event *e, const struct sub_event *last)
 {
 	return (e->kind == SUB_GAP || e->kind == SUB_SKIPPED) &&
 	       e->kind == last->kind && e->evicted == last->evicted &&
+	       e->repeated == last->repeated &&
 	       e->range.first == last->range.last + 1 &&
 	       identity_equal(&e->range.run, &last->range.run);
 }

@@ -163,6 +163,40 @@ FIXTURE_TEST(the_next_run_knows_what_was_printed)
 	resume_close(f->resume);
 }
 
+static void note_runs(struct fixture *f, unsigned first, unsigned last)
+{
+	for (unsigned run = first; run <= last; run++)
+		note(f, run, 1, 1);
+	go_on(f);
+}
+
+FIXTURE_TEST(the_checkpoint_keeps_the_newest_runs_of_two_tables_whole)
+{
+	f->config.gossip.runs_max = 66000;
+	begin(f);
+	note_runs(f, 1, 66000);
+	note(f, 1, 3, 3);
+	note_runs(f, 66001, 132000);
+	resume_close(f->resume);
+	begin(f);
+	assert_int_equal(f->node.taken_count, 132000);
+	assert_int_equal(f->node.taken[0].run.addr.ip[3], 3);
+	resume_close(f->resume);
+}
+
+FIXTURE_TEST(a_renewal_does_not_commit_a_message)
+{
+	struct range old = range_of(1, 1, 5), open = range_of(2, 1, 1);
+
+	begin(f);
+	resume_renew(f->resume, &old);
+	resume_note(f->resume, &open);
+	resume_renew(f->resume, &open);
+	resume_close(f->resume);
+	expect_five(f);
+	assert_int_equal(f->node.taken_count, 1);
+}
+
 static struct fixture *watched;
 static off_t size_at_sync;
 

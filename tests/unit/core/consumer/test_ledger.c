@@ -78,6 +78,27 @@ LEDGER_TEST(checkpoint_suppresses_replay_and_makes_later_holes_owed)
 	check("<a1-5 a6-8", "-a1-2 <a5 a6 a8");
 }
 
+LEDGER_TEST(checkpoint_outlasts_the_table)
+{
+	resume(1, 2);
+	check("b1 c1 a1-3", "b1 c1 -a1-2 a3");
+}
+
+LEDGER_TEST(replay_of_a_long_idle_run_renews_it_in_the_checkpoint)
+{
+	ledger.runs_max = 5;
+	resume(1, 2);
+	check("b1 c1 a1-2", "b1 c1");
+	check("d1 a1 a2 a1", "d1 -a1");
+}
+
+LEDGER_TEST(message_that_is_held_back_is_not_renewed)
+{
+	ledger.runs_max = 5;
+	ledger.held_max = ORDERED;
+	check("a2 b1 c1 d1 a2", "b1 c1 d1");
+}
+
 LEDGER_TEST(checkpoint_with_many_holes_gives_up_none)
 {
 	for (uint64_t i = 1; i <= HOLES_MAX + 10; i++)
