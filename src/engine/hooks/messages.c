@@ -242,6 +242,7 @@ static struct checkpoint file_named(struct hook_feed *f, const char *name)
 				    .verb = "handled",
 				    .log = &f->me->log,
 				    .output_fd = -1,
+				    .runs_max = f->me->config->gossip.runs_max,
 				    .since = (uint64_t)clock_wall_ms() };
 }
 
