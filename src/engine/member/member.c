@@ -19,7 +19,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define EVIDENCE_ADDRS 64 /* several times the neighbors one can have */
+#define EVIDENCE_ADDRS 1024 /* links rotate through the whole network */
 
 /* --- opening: names and sockets --------------------------------------- */
 

@@ -25,6 +25,7 @@ struct line {
 struct subject {
 	struct addr about;
 	char name[ABOUT_NAME_MAX + 1]; /* or empty */
+	bool machine;
 	unsigned count, cap;         /* of lines, */
 	struct line *lines;          /* oldest first */
 	struct subject *prev, *next; /* least recently noted first */
@@ -85,7 +86,19 @@ static struct subject *find_locked(struct evidence *e, const struct addr *a)
 	return s;
 }
 
-/* A fresh one, or the one that was noted least recently, emptied. */
+/* Returns the oldest subject that is not a machine, or else the oldest. The
+ * newest eighth is spared, so that machines cannot crowd out all others. */
+static struct subject *victim_locked(struct evidence *e) NEEDS(e->mu)
+{
+	size_t n = e->subject_count - e->subject_count / 8;
+
+	for (struct subject *s = e->subjects; s != NULL && n-- > 0; s = s->next)
+		if (!s->machine)
+			return s;
+	return e->subjects;
+}
+
+/* A fresh one, or an evicted one, emptied. */
 static struct subject *take_locked(struct evidence *e) NEEDS(e->mu)
 {
 	struct subject *s = NULL, **first;
@@ -96,13 +109,14 @@ static struct subject *take_locked(struct evidence *e) NEEDS(e->mu)
 		e->subject_count++;
 		return s;
 	}
-	s = e->subjects;
+	s = victim_locked(e);
 	if (s == NULL)
 		return NULL;
 	first = chain_locked(e, &s->about);
 	LL_DELETE2(*first, s, chain);
 	DL_DELETE(e->subjects, s);
 	s->count = 0;
+	s->machine = false;
 	return s;
 }
 
@@ -138,6 +152,19 @@ void evidence_name(struct evidence *e, const struct addr *about,
 	s = subject_locked(e, about);
 	if (s != NULL)
 		(void)snprintf(s->name, sizeof s->name, "%s", name);
+	mutex_unlock(&e->mu);
+}
+
+void evidence_mark_machine(struct evidence *e, const struct addr *about)
+{
+	struct subject *s;
+
+	if (e == NULL)
+		return;
+	mutex_lock(&e->mu);
+	s = subject_locked(e, about);
+	if (s != NULL)
+		s->machine = true;
 	mutex_unlock(&e->mu);
 }
 

@@ -2,9 +2,9 @@
  * dead". For each address the last lines, in memory only.
  *
  * Bounded: EVIDENCE_LINES of EVIDENCE_TEXT_MAX bytes about each of so many
- * addresses; then the one that was noted least recently is forgotten. A line
- * that repeats an older one takes its place and counts. Memory is taken as
- * lines come, 2 KB an address at most.
+ * addresses; then the one that was noted least recently is forgotten, machines
+ * last. A line that repeats an older one takes its place and counts. Memory is
+ * taken as lines come, 2 KB an address at most.
  *
  * Any thread, also with other locks held: evidence.mu is a leaf. Made for what
  * happens to links, not to messages: a note formats a text. A NULL evidence is
@@ -31,6 +31,8 @@ void evidence_note(struct evidence *e, const struct addr *about,
 /* Notes the name of the peer at that address, which may be empty. */
 void evidence_name(struct evidence *e, const struct addr *about,
 		   const char *name);
+/* Marks the address as that of a daemon, which outlasts short-lived peers. */
+void evidence_mark_machine(struct evidence *e, const struct addr *about);
 /* Reads an address, or finds the one that a name was last noted for. */
 bool evidence_resolve(struct evidence *e, const char *text, size_t n,
 		      struct addr *out);

@@ -114,6 +114,34 @@ EVIDENCE_TEST(who_was_noted_least_recently_is_forgotten)
 		assert_string_equal(known((uint16_t)(i + 1)), expected[i]);
 }
 
+static void note_machine(uint16_t port)
+{
+	struct addr a = peer(port);
+
+	evidence_mark_machine(evidence, &a);
+	note(port, "lost");
+}
+
+EVIDENCE_TEST(a_machine_outlasts_any_number_of_visitors)
+{
+	note_machine(1);
+	for (uint16_t port = 2; port < 100; port++)
+		note(port, "left");
+	assert_string_equal(known(1), "lost\n");
+}
+
+EVIDENCE_TEST(machines_leave_room_for_the_latest_visitors)
+{
+	evidence_free(evidence);
+	evidence = evidence_new(16);
+	for (uint16_t port = 1; port <= 16; port++)
+		note_machine(port);
+	for (uint16_t port = 17; port < 100; port++)
+		note(port, "left");
+	assert_string_equal(known(4), "lost\n");
+	assert_string_equal(known(97), "left\n");
+}
+
 EVIDENCE_TEST(many_addresses_are_found_again)
 {
 	evidence_free(evidence);
