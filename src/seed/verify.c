@@ -104,6 +104,8 @@ static void settle(struct check *c, bool alive, const char *why)
 
 	mutex_lock(&s->mu);
 	(void)!registry_get(s->registry, &c->id.addr, clock_ms(), &e);
+	if (machine_list_has(&s->machines, "", &c->id.addr))
+		evidence_mark_machine(s->evidence, &c->id.addr);
 	removed = registry_verify_end(s->registry, &c->id, alive, clock_ms());
 	/* Who sees it in the list, or sees it gone, finds it counted. */
 	if (c->cause == VERIFY_DEATH)

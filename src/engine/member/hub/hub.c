@@ -156,6 +156,9 @@ static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 	else if (ev->kind == EV_DIALED)
 		disown_locked(h, ev, &w);
 	linked = l != NULL && l->slot != LINK_NONE;
+	if (linked && (ev->kind == EV_REQUEST ? ev->request.request->values
+					      : ev->dialed.reply->values))
+		evidence_mark_machine(h->me->evidence, &l->who);
 	if (linked)
 		note_clock_locked(h, l->slot,
 				  ev->kind == EV_REQUEST
