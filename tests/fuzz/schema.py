@@ -203,7 +203,7 @@ SCHEMA = {
     "Pong": ({"n": nonce, "l": count}, {"t": integer(0, SEQ_MAX), "k": integer(0, 255)}),
     "Message": ({"origin": address, "incarnation": incarnation, "seq": number,
                  "time": integer(0, SEQ_MAX), "data": text}, {}),
-    "Have": ({"ranges": ranges}, {"all": boolean, "more": boolean,
+    "Have": ({"ranges": ranges}, {"all": boolean, "more": boolean, "fetching": boolean,
                                   "gone": integer(0, SEQ_MAX), "journal": integer(0, SEQ_MAX),
                                   "round": integer(0, SEQ_MAX), "sums": decoded(lambda b: True),
                                   "ages": list_of(256, run_ages), "age": integer(0, SEQ_MAX)}),

@@ -21,6 +21,7 @@ struct sub {
 	int64_t since_ms;
 	sub_expiry_taker *expired; /* or NULL */
 	void *expired_ctx;
+	atomic_bool fetching;
 	/* Written under mu, read without it: */
 	_Atomic enum sub_level level;
 	atomic_bool empty, current, heard, has_holes;
@@ -139,6 +140,12 @@ void sub_put(struct sub *s, const struct sub_event *e)
 	mutex_unlock(&s->mu);
 }
 
+void sub_set_fetching(struct sub *s, bool fetching)
+{
+	if (s->fetching != fetching)
+		s->fetching = fetching;
+}
+
 void sub_notify(struct sub *s)
 {
 	if (!s->empty)
@@ -180,7 +187,7 @@ void sub_disconnect(struct sub *s)
 		s->complete_ms = clock_ms();
 	if (s->ledger.since == 0)
 		s->ledger.since = (uint64_t)clock_wall_ms();
-	s->current = false;
+	s->current = s->fetching = false;
 	mutex_unlock(&s->mu);
 }
 
@@ -301,6 +308,11 @@ bool sub_is_empty(struct sub *s)
 bool sub_is_current(struct sub *s)
 {
 	return s->current && s->level < SUB_HIGH;
+}
+
+bool sub_is_fetching(struct sub *s)
+{
+	return s->fetching;
 }
 
 bool sub_has_heard(struct sub *s)

@@ -62,6 +62,8 @@ size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes);
 bool sub_is_empty(struct sub *s);
 /* Whether the source has passed on all that it has. */
 bool sub_is_current(struct sub *s);
+/* Whether the source has history left to pass on, on any topic. */
+bool sub_is_fetching(struct sub *s);
 /* Whether any message has arrived, on any topic. */
 bool sub_has_heard(struct sub *s);
 /* The number of messages that were evicted before they could be queued. */
@@ -81,6 +83,7 @@ int64_t sub_since_ms(struct sub *s);
 /* Accepts the event at any level, and borrows its batch. Allowed under node.mu.
  */
 void sub_put(struct sub *s, const struct sub_event *e);
+void sub_set_fetching(struct sub *s, bool fetching);
 /* Calls `ready` if events are waiting. The caller holds no lock. */
 void sub_notify(struct sub *s);
 enum sub_level sub_level(struct sub *s);

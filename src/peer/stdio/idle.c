@@ -29,19 +29,40 @@ int idle_wait(const struct peer *p)
 		return STEP_MS;
 	if (output_last_ms(p->output) > since_ms)
 		since_ms = output_last_ms(p->output);
+	if (p->idle_from_ms > since_ms)
+		since_ms = p->idle_from_ms;
 	return clock_left(since_ms + o->wait_ms);
+}
+
+enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
+			     bool counts)
+{
+	if (fetching)
+		return linked ? IDLE_RESTART : IDLE_CUT_OFF;
+	if (!heard && !linked)
+		return IDLE_ALONE;
+	return counts ? IDLE_TOO_FEW : IDLE_DONE;
 }
 
 void idle_look(struct peer *p)
 {
 	const struct options *o = p->options;
+	enum idle_verdict v;
 
 	if (idle_wait(p) != 0)
 		return;
-	if (!sub_has_heard(p->sub) && !endpoint_is_linked(p->run.endpoint)) {
+	v = idle_judge(endpoint_is_linked(p->run.endpoint),
+		       sub_has_heard(p->sub), sub_is_fetching(p->sub),
+		       o->count > 0);
+	if (v == IDLE_RESTART) {
+		p->idle_from_ms = clock_ms() + STEP_MS;
+	} else if (v == IDLE_CUT_OFF) {
+		complain("peer: disconnected while history was arriving\n");
+		peer_finish(p, EXIT_UNREACHABLE);
+	} else if (v == IDLE_ALONE) {
 		input_say_alone(p);
 		peer_finish(p, EXIT_UNREACHABLE);
-	} else if (o->count > 0) {
+	} else if (v == IDLE_TOO_FEW) {
 		complain("peer: no message for %g s, and --count wants more\n",
 			 (double)o->wait_ms / 1000);
 		peer_finish(p, EXIT_FAILED);

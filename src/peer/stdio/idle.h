@@ -4,10 +4,20 @@
 
 #include "peer/peer.h"
 
+enum idle_verdict {
+	IDLE_DONE,
+	IDLE_RESTART, /* history is arriving, and may hold a matching message */
+	IDLE_CUT_OFF, /* the neighbors were lost while it was */
+	IDLE_ALONE,   /* it has had no message, and has no neighbor */
+	IDLE_TOO_FEW  /* for --count */
+};
+
+/* Decides what the timeout means. Pure. */
+enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
+			     bool counts);
 /* Returns the milliseconds until the timeout, or -1 for none, as for poll. */
 int idle_wait(const struct peer *p);
-/* Ends the peer after the timeout: with EXIT_UNREACHABLE if it has had no
- * message and has no neighbor, with EXIT_FAILED if --count is not reached. */
+/* Acts on the verdict once the timeout has passed. */
 void idle_look(struct peer *p);
 
 #endif
