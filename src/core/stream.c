@@ -3,6 +3,8 @@
 #include "core/node_parts.h"
 
 #define READ_BYTES 65536
+#define INVENTORY_MS 3000 /* a neighbor with an empty store sends none */
+#define HISTORY_ROUNDS 5 /* of requests; longer than a dead link stays up */
 
 struct outlook node_outlook(const struct node *n)
 {
@@ -313,15 +315,59 @@ bool node_is_at_end(const struct node *n, const struct cursor *c)
 	return c->place == n->g.store.arrived;
 }
 
+/* Returns whether messages from an inventory, or from before the node's start,
+ * are wanted. Those that live neighbors keep withholding do not count. */
+static bool wants_history(struct gossip *g)
+{
+	for (uint32_t i = 0; i < g->wants.n; i++) {
+		const struct want *t = g->wants.heap[i];
+		const struct origin *r = origins_find(&g->origins, &t->run->id);
+
+		if (t->announced != 0 && t->rounds < HISTORY_ROUNDS &&
+		    (!t->graft || (r != NULL && t->first <= r->start)))
+			return true;
+	}
+	return g->unnoted != 0;
+}
+
+/* Updates c->awaits. Unlike `current`, it does not depend on live messages.
+ * If the links are lost, it stays set until another inventory has arrived. */
+static void watch_history(struct node *n, int64_t now_ms, struct cursor *c)
+{
+	bool pending = false, heard = false;
+
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		const struct feed *l = &n->g.links[i];
+		int64_t age_ms = now_ms - n->n.links[i].info.since_ms;
+
+		if (!n->n.links[i].up)
+			continue;
+		heard |= l->inventory || age_ms >= INVENTORY_MS;
+		pending |= l->telling;
+		if (!l->inventory && age_ms < n->n.config->gossip.lost_after_ms)
+			pending |= now_ms < n->n.links[i].trickle_until_ms;
+	}
+	if (c->awaits)
+		c->history_end = n->g.store.arrived;
+	c->awaits = !c->alone &&
+		    (pending || wants_history(&n->g) || (c->awaits && !heard));
+	c->fetched = !c->awaits && heard && n->g.missed.look_ms == NEVER_MS;
+}
+
 bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 {
 	struct gossip *g = &n->g;
+	bool more;
 
 	if (!c->begun)
 		begin(g, now_ms, c);
 	if (c->revision < g->store.urgent)
 		survey(g, c);
-	if (!node_is_at_end(n, c) && read_entries(g, now_ms, c))
+	more = !node_is_at_end(n, c) && read_entries(g, now_ms, c);
+	if (!c->fetched)
+		watch_history(n, now_ms, c);
+	c->fetching = c->awaits || c->place < larger(c->began, c->history_end);
+	if (more)
 		return true;
 	if (node_is_at_end(n, c) && c->position < g->store.unsaved.lost)
 		c->position = g->store.unsaved.lost;

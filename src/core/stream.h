@@ -30,6 +30,10 @@ struct cursor {
 	bool committed;   /* messages wait until the journal has them */
 
 	bool begun, current;
+	bool fetching; /* history is known that has not been read */
+	bool awaits;   /* some of it has not reached the node */
+	bool fetched;  /* all of it has, up to history_end */
+	uint64_t history_end;
 	uint64_t place;      /* read up to here */
 	int64_t position;    /* the same, as in core/persist.h */
 	uint64_t began;      /* the end of the stream at the first read */

@@ -38,6 +38,8 @@ static void on_have(struct incoming *in, const struct msg_have *m)
 	struct sub_event e = { .kind = m->more ? SUB_BEHIND : SUB_CURRENT };
 
 	in->age_ms = (int64_t)m->age_ms;
+	if (m->says_fetching)
+		sub_set_fetching(in->sub, m->fetching);
 	put_each(in, &m->ranges, (struct sub_event){ .kind = SUB_SKIPPED });
 	for (size_t i = 0; i < m->ages.n; i++) {
 		const struct run_ages *a = &m->ages.v[i];

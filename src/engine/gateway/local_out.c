@@ -195,6 +195,7 @@ static void collect(void *ctx, const struct sub_event *e)
 
 static void send_next(struct host *h, struct guest *g)
 {
+	bool fetching = g->cursor.fetching;
 	struct buf events = { 0 };
 	struct sub_event *v;
 	size_t n;
@@ -216,6 +217,10 @@ static void send_next(struct host *h, struct guest *g)
 	for (size_t i = 0; i < n; i++)
 		batch_release(v[i].batch);
 	buf_free(&events);
+	if (g->cursor.fetching != fetching && !g->cursor.old_client)
+		say_have(g, (struct msg_have){ .says_fetching = true,
+					       .fetching = !fetching,
+					       .more = true });
 }
 
 /* Returns the client's place in the store. Unread history does not count. */
@@ -261,7 +266,7 @@ static void stream(struct host *h, struct guest *g)
 	bool first = !c->begun;
 	size_t before = g->pace_bytes;
 
-	g->more = !c->current || c->place < h->now.end ||
+	g->more = !c->current || c->awaits || c->place < h->now.end ||
 		  c->revision < h->now.revision;
 	for (int i = 0; i < TURN_READS && g->more && !g->conn.out.failed &&
 			g->pace_bytes - before < TURN_BYTES;
