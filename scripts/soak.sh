@@ -141,7 +141,8 @@ bad-days() {
 
 years() {
 	stage 'build with gcc' build gcc gcc '' all
-	stage 'an old network' with_hosts processes gcc tests/soak/soak_years.py
+	stage 'an old network' with_hosts processes gcc tests/soak/soak_years.py \
+		tests/soak/soak_runs.py
 	stage 'readings of status' with_hosts processes gcc tests/soak/soak_status.py
 }
 
