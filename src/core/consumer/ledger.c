@@ -311,24 +311,33 @@ void ledger_free(struct ledger *l)
 }
 
 /* Remembers how far a forgotten run was complete, so that its beginning is
- * neither a hole nor new if the run returns. */
+ * no hole if the run returns. The lowest bit says that it had no gaps either;
+ * only then is none of it new. */
 static void remember(struct ledger *l, const struct track *t)
 {
+	uint64_t last = complete_to(t);
+	struct span gap;
+	bool had = last > 0 && !ranges_gap(&t->had, 1, last, &gap);
+
 	if (l->forgotten == NULL) {
 		l->forgotten = malloc(sizeof *l->forgotten);
 		if (l->forgotten == NULL)
 			return;
 		retired_init(l->forgotten, l->secret);
 	}
-	retired_add(l->forgotten, &t->run, complete_to(t), t->unsigned_had);
+	retired_add(l->forgotten, &t->run, last << 1 | had, t->unsigned_had);
 }
 
 static void recall(const struct ledger *l, struct track *t)
 {
+	uint64_t entry;
+
 	if (l->forgotten == NULL)
 		return;
-	t->newest = retired_last(l->forgotten, &t->run, &t->unsigned_had);
-	if (t->newest > 0 && ranges_insert(&t->done, 1, t->newest) == ERR_OK)
+	entry = retired_last(l->forgotten, &t->run, &t->unsigned_had);
+	t->newest = entry >> 1;
+	if (t->newest > 0 && ranges_insert(&t->done, 1, t->newest) == ERR_OK &&
+	    (entry & 1) != 0)
 		(void)!ranges_insert(&t->had, 1, t->newest);
 }
 

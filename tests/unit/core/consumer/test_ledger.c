@@ -272,3 +272,9 @@ LEDGER_TEST(unordered_consumer_ignores_expectations)
 	check(">a1-2 A1 a1", "A1 a1");
 	assert_null(ledger.with_holes);
 }
+
+LEDGER_TEST(late_message_of_a_forgotten_run_is_delivered)
+{
+	check("a1 a3 b1 c1", "a1 a3 b1 !a2 c1");
+	check("a2", "a2");
+}
