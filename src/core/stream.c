@@ -316,42 +316,52 @@ bool node_is_at_end(const struct node *n, const struct cursor *c)
 }
 
 /* Returns whether messages from an inventory, or from before the node's start,
- * are wanted. Those that live neighbors keep withholding do not count. */
-static bool wants_history(struct gossip *g)
+ * are wanted. Those that neighbors keep withholding only set *withheld. */
+static bool wants_history(struct gossip *g, bool *withheld)
 {
 	for (uint32_t i = 0; i < g->wants.n; i++) {
 		const struct want *t = g->wants.heap[i];
 		const struct origin *r = origins_find(&g->origins, &t->run->id);
 
-		if (t->announced != 0 && t->rounds < HISTORY_ROUNDS &&
-		    (!t->graft || (r != NULL && t->first <= r->start)))
+		if (t->announced == 0 ||
+		    (t->graft && (r == NULL || t->first > r->start)))
+			continue;
+		if (t->rounds < HISTORY_ROUNDS)
 			return true;
+		*withheld = true;
 	}
-	return g->unnoted != 0;
+	return g->unnoted != 0 && !*withheld;
 }
 
-/* Updates c->awaits. Unlike `current`, it does not depend on live messages.
- * If the links are lost, it stays set until another inventory has arrived. */
+/* Updates c->awaits. Unlike `current`, it does not depend on live messages. */
 static void watch_history(struct node *n, int64_t now_ms, struct cursor *c)
 {
-	bool pending = false, heard = false;
+	int64_t lately_ms = now_ms - n->n.config->gossip.lost_after_ms;
+	bool heard = false, offered = false;
+	bool pending = wants_history(&n->g, &offered);
 
+	offered |= pending;
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
 		const struct feed *l = &n->g.links[i];
-		int64_t age_ms = now_ms - n->n.links[i].info.since_ms;
+		int64_t up_ms = n->n.links[i].info.since_ms;
+		bool trickles = now_ms < n->n.links[i].trickle_until_ms;
 
 		if (!n->n.links[i].up)
 			continue;
-		heard |= l->inventory || age_ms >= INVENTORY_MS;
-		pending |= l->telling;
-		if (!l->inventory && age_ms < n->n.config->gossip.lost_after_ms)
-			pending |= now_ms < n->n.links[i].trickle_until_ms;
+		heard |= l->inventory_ms != 0 || now_ms - up_ms >= INVENTORY_MS;
+		offered |= l->telling;
+		if (l->telling)
+			pending |= trickles || l->inventory_ms > lately_ms;
+		else if (l->inventory_ms == 0)
+			pending |= trickles && up_ms > lately_ms;
 	}
 	if (c->awaits)
 		c->history_end = n->g.store.arrived;
-	c->awaits = !c->alone &&
-		    (pending || wants_history(&n->g) || (c->awaits && !heard));
-	c->fetched = !c->awaits && heard && n->g.missed.look_ms == NEVER_MS;
+	c->cut_off = !heard && (c->cut_off || (c->offered && n->n.up == 0));
+	c->offered = offered;
+	c->awaits = !c->alone && (pending || c->cut_off);
+	c->fetched = !c->awaits && !offered && heard &&
+		     n->g.missed.look_ms == NEVER_MS;
 }
 
 bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
@@ -366,7 +376,8 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 	more = !node_is_at_end(n, c) && read_entries(g, now_ms, c);
 	if (!c->fetched)
 		watch_history(n, now_ms, c);
-	c->fetching = c->awaits || c->place < larger(c->began, c->history_end);
+	c->fetching = c->awaits ||
+		      (more && c->place < larger(c->began, c->history_end));
 	if (more)
 		return true;
 	if (node_is_at_end(n, c) && c->position < g->store.unsaved.lost)

@@ -31,8 +31,10 @@ struct cursor {
 
 	bool begun, current;
 	bool fetching; /* history is known that has not been read */
-	bool awaits;   /* some of it has not reached the node */
-	bool fetched;  /* all of it has, up to history_end */
+	bool awaits;   /* some of it is on its way to the node */
+	bool offered;  /* a neighbor has more; without `awaits`: withheld */
+	bool cut_off;  /* all links were lost then, and no inventory followed */
+	bool fetched;  /* all history has reached the node, up to history_end */
 	uint64_t history_end;
 	uint64_t place;      /* read up to here */
 	int64_t position;    /* the same, as in core/persist.h */

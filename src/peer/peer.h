@@ -46,7 +46,7 @@ struct peer {
 	struct hooks *hooks;     /* NULL: none, as in a pipeline */
 	int signal_fd;           /* for main to set before the start; or -1 */
 	bool stopping;           /* main only */
-	int64_t idle_from_ms;    /* main only: when --wait was restarted */
+	int64_t extended_ms;     /* main only: when --wait was last extended */
 	int finish_fd;     /* eventfd: somebody wants the peer to end */
 	atomic_int status; /* exit status; the first who wants to end sets it */
 };

@@ -87,7 +87,7 @@ struct feed {
 	bool tell_again;  /* it asked for that too early */
 	bool no_history;  /* it wants nothing that was said before it came */
 	int64_t fed_ms;   /* when it last asked for everything */
-	bool inventory;   /* a part of its inventory has arrived */
+	int64_t inventory_ms; /* when a part of its inventory arrived; or 0 */
 	/* missed.c: it is telling what its whole store holds, or has told that,
 	 * and until when what it has nothing left of came */
 	bool telling, told;

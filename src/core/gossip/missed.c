@@ -41,7 +41,7 @@ void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 
 	if (!m->all)
 		return;
-	l->inventory = true;
+	l->inventory_ms = s->now;
 	l->telling = m->more;
 	s->g->missed.told |= !m->more;
 	l->told = !m->more && (!m->says_gone || m->gone_ms != 0);

@@ -103,6 +103,7 @@ static bool hear(struct client *c)
 	}
 	if (receives) {
 		good &= incoming_deliver(&c->incoming);
+		sub_set_stalled(c->incoming.sub, false);
 		sub_notify(c->incoming.sub);
 	}
 	c->link.skip &= c->incoming.skip;
@@ -173,6 +174,7 @@ static enum client_news check_liveness(struct client *c)
 		return CLIENT_FINE;
 	if (c->pinged) {
 		c->ping_ms = INT64_MAX;
+		sub_set_stalled(c->incoming.sub, true);
 		return CLIENT_SILENT;
 	}
 	framed_say(&c->link.conn, &(struct message){ .type = MSG_LIVELINESS });

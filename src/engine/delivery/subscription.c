@@ -21,7 +21,7 @@ struct sub {
 	int64_t since_ms;
 	sub_expiry_taker *expired; /* or NULL */
 	void *expired_ctx;
-	atomic_bool fetching;
+	atomic_bool fetching, stalled;
 	/* Written under mu, read without it: */
 	_Atomic enum sub_level level;
 	atomic_bool empty, current, heard, has_holes;
@@ -144,6 +144,12 @@ void sub_set_fetching(struct sub *s, bool fetching)
 {
 	if (s->fetching != fetching)
 		s->fetching = fetching;
+}
+
+void sub_set_stalled(struct sub *s, bool stalled)
+{
+	if (s->stalled != stalled)
+		s->stalled = stalled;
 }
 
 void sub_notify(struct sub *s)
@@ -313,6 +319,11 @@ bool sub_is_current(struct sub *s)
 bool sub_is_fetching(struct sub *s)
 {
 	return s->fetching;
+}
+
+bool sub_is_stalled(struct sub *s)
+{
+	return s->stalled;
 }
 
 bool sub_has_heard(struct sub *s)

@@ -64,6 +64,8 @@ bool sub_is_empty(struct sub *s);
 bool sub_is_current(struct sub *s);
 /* Whether the source has history left to pass on, on any topic. */
 bool sub_is_fetching(struct sub *s);
+/* Whether the daemon does not answer, or neighbors withhold that history. */
+bool sub_is_stalled(struct sub *s);
 /* Whether any message has arrived, on any topic. */
 bool sub_has_heard(struct sub *s);
 /* The number of messages that were evicted before they could be queued. */
@@ -84,6 +86,7 @@ int64_t sub_since_ms(struct sub *s);
  */
 void sub_put(struct sub *s, const struct sub_event *e);
 void sub_set_fetching(struct sub *s, bool fetching);
+void sub_set_stalled(struct sub *s, bool stalled);
 /* Calls `ready` if events are waiting. The caller holds no lock. */
 void sub_notify(struct sub *s);
 enum sub_level sub_level(struct sub *s);

@@ -6,8 +6,11 @@
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 
+#include <sys/param.h>
+
 #define AUDIT_MS 1500 /* wait this long after the start for the gap check */
 #define STEP_MS 50
+#define PRINT_MS 500 /* for the end of the history to reach the output */
 
 static bool awaits_audit(const struct peer *p)
 {
@@ -20,7 +23,7 @@ static bool awaits_audit(const struct peer *p)
 int idle_wait(const struct peer *p)
 {
 	const struct options *o = p->options;
-	int64_t since_ms = endpoint_steady_ms(p->run.endpoint);
+	int64_t step_ms, since_ms = endpoint_steady_ms(p->run.endpoint);
 
 	/* Without a daemon, silence proves nothing. */
 	if (!o->receive || o->send || !o->wait_given || since_ms == INT64_MAX)
@@ -29,19 +32,20 @@ int idle_wait(const struct peer *p)
 		return STEP_MS;
 	if (output_last_ms(p->output) > since_ms)
 		since_ms = output_last_ms(p->output);
-	if (p->idle_from_ms > since_ms)
-		since_ms = p->idle_from_ms;
-	return clock_left(since_ms + o->wait_ms);
+	step_ms = sub_is_fetching(p->sub) ? STEP_MS : PRINT_MS;
+	return clock_left(MAX(since_ms + o->wait_ms, p->extended_ms + step_ms));
 }
 
 enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
-			     bool counts)
+			     bool stalled, bool counts)
 {
-	if (fetching)
-		return linked ? IDLE_RESTART : IDLE_CUT_OFF;
+	if (fetching && linked && !stalled)
+		return IDLE_EXTEND;
 	if (!heard && !linked)
 		return IDLE_ALONE;
-	return counts ? IDLE_TOO_FEW : IDLE_DONE;
+	if (counts)
+		return IDLE_TOO_FEW;
+	return fetching ? IDLE_CUT_OFF : IDLE_DONE;
 }
 
 void idle_look(struct peer *p)
@@ -53,11 +57,11 @@ void idle_look(struct peer *p)
 		return;
 	v = idle_judge(endpoint_is_linked(p->run.endpoint),
 		       sub_has_heard(p->sub), sub_is_fetching(p->sub),
-		       o->count > 0);
-	if (v == IDLE_RESTART) {
-		p->idle_from_ms = clock_ms() + STEP_MS;
+		       sub_is_stalled(p->sub), o->count > 0);
+	if (v == IDLE_EXTEND) {
+		p->extended_ms = clock_ms();
 	} else if (v == IDLE_CUT_OFF) {
-		complain("peer: disconnected while history was arriving\n");
+		complain("peer: the rest of the history did not arrive\n");
 		peer_finish(p, EXIT_UNREACHABLE);
 	} else if (v == IDLE_ALONE) {
 		input_say_alone(p);

@@ -1,10 +1,11 @@
 """Old messages and past visitors change no result."""
 
 import contextlib
+import signal
 
 import client
 import pytest
-from net import PEER, SLOW, holds, wait_until
+from net import PEER, SEED, SLOW, holds, wait_until
 
 T = 30 * SLOW
 
@@ -50,3 +51,42 @@ def test_why_remembers_a_machine_after_many_visitors(net, seed):
             visit(fake)
             visitors.add(fake.address)
     assert b"said Bye" in net.run(PEER, "--to", "why", "gamma").stdout
+
+
+@pytest.mark.slow
+def test_the_seed_remembers_a_machine_after_many_visitors(net, seed):
+    machine = net.fake()
+    machine.register(seed.address, about="gamma", machine=True)
+    visitors = set()
+    while len(visitors) <= 1024:
+        with client.FakePeer() as fake:
+            fake.register(seed.address, want=0, timeout=T)
+            visitors.add(fake.address)
+    assert b"listed, incarnation" in net.run(SEED, "--to", "node1", "why", machine.address).stdout
+
+
+@pytest.mark.slow
+def test_wait_fails_if_the_daemon_hangs_amid_history(net, seed):
+    daemon = net.peer(wait=True)
+    fake = net.fake()
+    link = fake.link(daemon.address, T, graft=False)
+    link.send("Have", ranges=[], all=True, more=True)
+    link.ping(T)
+    net.config.write_text(net.config.read_text() + "[liveness]\ntimeout = 2s\n")
+    reader = net.start([PEER, "--receive", "--wait=3"], "reader")
+    reader.expect = 69
+    for count in 1, 2:  # the second follows the notice that history is to come
+        link.send_bytes(client.frame(fake.next_message("text")))
+        wait_until(lambda: len(reader.lines()) == count, T)
+    daemon.send_signal(signal.SIGSTOP)
+    assert reader.wait(T) == 69
+
+
+@pytest.mark.slow
+def test_wait_fails_if_a_neighbor_withholds_history(net, seed):
+    reader = net.peer("--receive", "--wait=3", settings={"gossip.lost_after": "1s"}, wait="answers")
+    reader.expect = 69
+    link = net.fake().link(reader.address, T, graft=False)
+    link.send("Have", ranges=[], all=True, more=True)
+    assert reader.wait(T) == 69
+    assert "history did not arrive" in reader.err()

@@ -77,4 +77,33 @@ HISTORY_TEST(a_neighbor_cannot_withhold_it_forever)
 {
 	assert_true(fetches_after("0 holds a1; pass 16000"));
 	assert_false(fetches_after("pass 14000"));
+	assert_true(cursor.offered);
+	assert_false(fetches_after("0 sends a1 recovery"));
+	assert_false(cursor.offered);
+}
+
+HISTORY_TEST(an_unfinished_inventory_counts_while_it_progresses)
+{
+	assert_true(fetches_after("0 holds more; pass 20000"));
+	assert_true(fetches_after("0 holds more; pass 20000"));
+	assert_false(fetches_after("pass 11000"));
+}
+
+HISTORY_TEST(a_slow_sender_that_leaves_has_cut_off_nothing)
+{
+	assert_true(fetches_after("0 trickles"));
+	assert_false(fetches_after("0 sends a1; 0 drops"));
+}
+
+HISTORY_TEST(what_was_fetched_must_also_be_read)
+{
+	assert_true(fetches_after("0 holds a1-100"));
+	assert_true(fetches_after("0 sends a1-100 recovery"));
+	assert_false(fetches_after(""));
+}
+
+HISTORY_TEST(messages_that_wait_for_the_disk_do_not_count)
+{
+	cursor.committed = true;
+	assert_false(fetches_after("0 sends a1"));
 }

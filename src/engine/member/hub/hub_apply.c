@@ -602,7 +602,10 @@ static void feed_locked(struct hub *h, const struct effects *step,
 		while (sub_level(s->sub) != SUB_FULL &&
 		       node_read(h->node, now_ms, &s->cursor))
 			;
-		sub_set_fetching(s->sub, s->cursor.fetching);
+		sub_set_stalled(s->sub,
+				s->cursor.offered && !s->cursor.fetching);
+		sub_set_fetching(s->sub,
+				 s->cursor.offered || s->cursor.fetching);
 		s->follows = node_is_at_end(h->node, &s->cursor) &&
 			     sub_level(s->sub) != SUB_FULL;
 		if (!s->follows && s->cursor.place < read_to)
