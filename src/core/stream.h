@@ -30,6 +30,12 @@ struct cursor {
 	bool committed;   /* messages wait until the journal has them */
 
 	bool begun, current;
+	bool fetching; /* history is known that has not been read */
+	bool awaits;   /* some of it is on its way to the node */
+	bool offered;  /* a neighbor has more; without `awaits`: withheld */
+	bool cut_off;  /* all links were lost then, and no inventory followed */
+	bool fetched;  /* all history has reached the node, up to history_end */
+	uint64_t history_end;
 	uint64_t place;      /* read up to here */
 	int64_t position;    /* the same, as in core/persist.h */
 	uint64_t began;      /* the end of the stream at the first read */
