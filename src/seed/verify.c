@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define LAPSED_AT_A_TIME 64 /* under one hold of registry.mu */
+#define CHECKS_MAX 3 /* of a run that renews, but does not answer */
 
 struct check {
 	struct job job; /* first: a job is its check */
@@ -78,19 +79,23 @@ static int64_t lease_end_ms(const struct check *c)
 	return e.expires_ms;
 }
 
-/* Repeats the check of a relayed run while its lines may still return: the seed
- * has just started, or the run has renewed meanwhile (R28). */
+/* Repeats the check of a run that has renewed meanwhile (R14), and of a relayed
+ * one whose tunnel may still return, because the seed has just started (R28). */
 static enum probe_outcome look_patiently(struct check *c, struct waker *w,
 					 struct identity *found)
 {
-	for (;;) {
-		bool ready = clock_ms() >= c->seed->relay.ready_ms;
+	bool relayed = addr_is_relayed(&c->id.addr);
+
+	for (int checks = 0;;) {
+		bool ready = !relayed || clock_ms() >= c->seed->relay.ready_ms;
 		int64_t end_ms = lease_end_ms(c);
 		enum probe_outcome o = look(c, w, found);
 
-		if (o == PROBE_ALIVE || o == PROBE_SILENT || waker_stopped(w) ||
-		    !addr_is_relayed(&c->id.addr) ||
-		    (ready && lease_end_ms(c) <= end_ms))
+		if (o == PROBE_ALIVE || (o == PROBE_REFUSED && !relayed) ||
+		    waker_stopped(w))
+			return o;
+		if ((ready || o == PROBE_SILENT) &&
+		    (lease_end_ms(c) <= end_ms || ++checks == CHECKS_MAX))
 			return o;
 	}
 }

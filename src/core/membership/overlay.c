@@ -364,9 +364,12 @@ void overlay_configured(struct step *s, const struct config *old)
 void overlay_tick(struct step *s)
 {
 	struct overlay *o = &s->m->overlay;
+	int64_t refute_ms = s->m->registration.refute_ms;
 
 	if (registration_is_over(s))
 		finish_round(s);
+	if (refute_ms != 0 && s->now >= refute_ms)
+		overlay_ask_seeds(s, ROUND_REFUTE);
 	if (registration_is_due(s))
 		overlay_ask_seeds(s, ROUND_RENEW);
 	registration_send_deaths(s);

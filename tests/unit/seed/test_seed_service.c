@@ -641,6 +641,25 @@ SEED_TEST(a_peer_behind_a_queue_of_four_seconds_is_kept)
 	net_needs_ms = 0;
 }
 
+/* The check of a mute peer lasts 2 s, and this one keeps renewing. */
+SEED_TEST(a_renewal_earns_another_check_up_to_three)
+{
+	struct peer *p;
+
+	config.seed.verify_reply_ms = 2000;
+	start_seed();
+	p = peer_listed();
+	p->says = 0;
+	report(p);
+	for (int check = 1; check <= 3; check++) {
+		EVENTUALLY(p->asked == 1 + check);
+		usleep(2000); /* leases count in milliseconds */
+		assert_int_equal(say_register(&p->id, NULL).list.period_ms, 4000);
+	}
+	EVENTUALLY(known() == 0);
+	assert_int_equal(p->asked, 1 + 3);
+}
+
 /* It was stopped: nobody had its time to answer. */
 SEED_TEST(a_seed_that_was_away_while_it_connected_accuses_nobody)
 {
