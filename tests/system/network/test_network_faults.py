@@ -244,8 +244,8 @@ def test_nothing_is_lost_where_packets_come_late_and_out_of_order(net, figures):
 @once
 @pytest.mark.parametrize("percent", [5, 30])
 def test_twenty_seconds_of_losses(net, figures, percent):
-    """At 30 %, links time out, and the seeds verify about a dozen reports. One verification in 400
-    gets no connection in its 7 s (R14), because each of its six attempts loses a packet."""
+    """At 30 %, links time out, and the seeds verify about a dozen reports. One check in 400
+    gets no connection in its 7 s, and removes the peer if its renewal is late too (R14)."""
     check_bad_road(net, figures, 12, 60, 20, losing(percent), is_severe=percent > 5)
 
 

@@ -660,6 +660,25 @@ SEED_TEST(a_renewal_earns_another_check_up_to_three)
 	assert_int_equal(p->asked, 1 + 3);
 }
 
+SEED_TEST(a_report_by_the_checked_peer_counts_as_a_renewal)
+{
+	struct message m = { .type = MSG_DEATH };
+	struct peer *p;
+
+	config.seed.verify_reply_ms = 2000;
+	start_seed();
+	p = peer_listed();
+	p->says = 0;
+	report(p);
+	EVENTUALLY(p->asked == 2);
+	usleep(2000);
+	m.death.id = seed->self;
+	m.death.reporter = p->id.addr;
+	ask(&m, MSG_DEATH_REPLY);
+	p->says = 1000;
+	EVENTUALLY(status("deaths_refuted") == 1);
+}
+
 /* It was stopped: nobody had its time to answer. */
 SEED_TEST(a_seed_that_was_away_while_it_connected_accuses_nobody)
 {

@@ -512,3 +512,29 @@ TEST(without_memory_a_death_is_not_reported_and_the_next_is)
 				   &second));
 	fixture_free(f);
 }
+
+TEST(lost_links_cause_one_renewal_without_a_rotation)
+{
+	struct fixture *f = fixture_new(3);
+	struct question q[CONFIG_SEEDS_MAX];
+	struct addr other = number_addr(20);
+	uint64_t listing;
+
+	join(f, NULL, 0);
+	listing = f->node->m.registration.registered;
+	for (unsigned i = 0; i < 6; i++)
+		f->node->n.links[link_up(f, i)].backbone = true;
+	link_down(f, 0, DOWN_RESET);
+	link_down(f, 1, DOWN_RESET);
+	assert_false(tick_heard_until(f, EF_SEED, 3900));
+	assert_true(tick_heard_until(f, EF_SEED, 200));
+	assert_int_equal(questions(f, q), 2);
+	for (size_t i = 0; i < 2; i++) {
+		assert_int_equal(q[i].question, ASK_REGISTER);
+		assert_true(listing >> q[i].seed & 1);
+		seed_lists(f, q[i], &other, 1);
+	}
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	assert_false(tick_heard_until(f, EF_SEED, 45000));
+	fixture_free(f);
+}
