@@ -94,6 +94,7 @@ struct ev_dialed {
 struct ev_line {
 	struct addr addr; /* that this peer had when it opened the line */
 	bool taken;
+	struct addr_list lan; /* if any: no line is open; these need none */
 };
 
 struct ev_messages {

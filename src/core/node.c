@@ -55,6 +55,7 @@ struct node *node_new(const struct node_options *o)
 	rng_init(&n->n.rng, o->rng_seed);
 	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);
 	n->m.registration.relayed = o->relayed;
+	n->m.registration.was_relayed = o->was_relayed;
 	n->m.registration.renew_ms = NEVER_MS;
 	known_init(&n->m.known, o);
 	gossip_init(&s);

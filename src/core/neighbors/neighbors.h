@@ -60,6 +60,7 @@ struct link_state {
 	bool standby;    /* see struct node_options */
 	bool transient;  /* likewise */
 	bool backbone;   /* it is known to accept direct connections */
+	bool fallback;   /* dialed in the LAN, for lack of a seed (R28) */
 	bool require_signed;
 	bool values;         /* both ends hold values */
 	bool ids;            /* and compare them by Get Ids */
