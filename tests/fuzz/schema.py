@@ -276,7 +276,7 @@ SCHEMA = {
     "Relay Reply": ({"verdict": word("ok", "ringing", "unknown", "starting", "full", "taken",
                                      "near")},
                     {"rtt_ms": integer(0, 86400000), "local": address,
-                     "lan": list_of(8, address)}),
+                     "lan": list_of(8, address), "locals": list_of(8, address)}),
     "Get File": ({"file": text}, {"wait": boolean, "probe": boolean, "lan": boolean,
                                   "throttled": boolean, "stream": boolean,
                                   "base": text, "summary": decoded(lambda b: True)}),

@@ -325,6 +325,10 @@ static void adopt(struct step *s, const struct dial *d,
 	}
 	s->n->links[slot].from = d->to.addr;
 	s->n->links[slot].backbone = !addr_is_relayed(&ev->reply->id.addr);
+	s->n->links[slot].fallback =
+		addr_is_relayed(&s->n->self.addr) && addr_is_relayed(&d->to.addr) &&
+		(d->purpose == DIAL_LAN ||
+		 (d->purpose == DIAL_LINK && s->m->registration.registered == 0));
 	s->n->links[slot].ages = ev->reply->ages;
 	s->n->links[slot].sums = ev->reply->sums;
 	s->n->links[slot].standby = ev->reply->standby;

@@ -24,6 +24,15 @@ static unsigned count_relayed(const struct neighbors *n)
 	return count;
 }
 
+static unsigned count_fallback(const struct neighbors *n)
+{
+	unsigned count = 0;
+
+	for (unsigned i = 0; i < LINK_SLOTS; i++)
+		count += n->links[i].up && n->links[i].fallback;
+	return count;
+}
+
 unsigned backbone_dials(const struct neighbors *n, const struct addr *who)
 {
 	unsigned dials = (unsigned)n->config->overlay.dials;
@@ -37,13 +46,15 @@ int backbone_surplus(const struct neighbors *n)
 }
 
 /* A relayed member counts its own dials, or its backbone links. Two links of
- * any kind would let three such members form an island. */
+ * any kind would let three such members form an island, and so would fallback
+ * links. */
 unsigned backbone_links_counted(const struct neighbors *n)
 {
 	unsigned inner = count_backbone(n), outer = links_count(n) - inner;
+	unsigned dialed = links_dialed(n) - count_fallback(n);
 
 	if (addr_is_relayed(&n->self.addr))
-		return inner > links_dialed(n) ? inner : links_dialed(n);
+		return inner > dialed ? inner : dialed;
 	return inner + (outer < OUTER_COUNTED ? outer : OUTER_COUNTED);
 }
 
@@ -56,6 +67,17 @@ bool backbone_is_member(const struct step *s)
 	       (g->period_ms == 0 && links_count(s->n) > links_dialed(s->n));
 }
 
+bool backbone_may_fall_back(const struct step *s)
+{
+	const struct dial *dials = s->m->overlay.dials;
+	unsigned want = backbone_dials(s->n, &s->n->self.addr);
+	unsigned count = count_fallback(s->n);
+
+	for (unsigned i = 0; i < DIALS_CAP; i++)
+		count += dials[i].used && dials[i].purpose == DIAL_LAN;
+	return count < want && backbone_links_counted(s->n) < want;
+}
+
 bool backbone_may_dial(const struct step *s, const struct addr *a)
 {
 	const struct dial *dials = s->m->overlay.dials;
@@ -66,7 +88,9 @@ bool backbone_may_dial(const struct step *s, const struct addr *a)
 	if (links_count(s->n) >= s->n->config->overlay.links_max)
 		return false;
 	if (addr_is_relayed(&s->n->self.addr))
-		return backbone_surplus(s->n) < 0;
+		return backbone_surplus(s->n) < 0 &&
+		       (s->m->registration.registered != 0 ||
+			backbone_may_fall_back(s));
 	count = count_relayed(s->n);
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		count += dials[i].used && addr_is_relayed(&dials[i].to.addr);

@@ -30,7 +30,8 @@ unsigned candidates_dialed(const struct step *s)
 	unsigned count = 0;
 
 	for (unsigned i = 0; i < DIALS_CAP; i++)
-		count += s->m->overlay.dials[i].used;
+		count += s->m->overlay.dials[i].used &&
+			 s->m->overlay.dials[i].purpose != DIAL_LAN;
 	return count;
 }
 

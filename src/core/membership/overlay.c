@@ -73,6 +73,9 @@ void overlay_fill(struct step *s)
 		effects_add(s->out, EF_SETTLED);
 	o->joining = false;
 	if (missing_links(s) == 0) {
+		for (uint8_t i = 0; i < LINK_SLOTS; i++)
+			if (n->links[i].up && n->links[i].fallback)
+				link_remove(s, i, UNLINK_BYE_SENT, BYE_ROTATE);
 		o->repair_ms = NEVER_MS;
 		return;
 	}
@@ -114,11 +117,18 @@ static void recall(struct step *s)
 		overlay_candidate(s, &k->v[i].addr, &s->n->self.addr);
 }
 
+static void take_relayed(struct step *s, struct addr a);
+
 static void finish_round(struct step *s)
 {
-	enum round_kind kind = s->m->registration.round.kind;
-	unsigned answered = s->m->registration.round.answered;
+	const struct registration *g = &s->m->registration;
+	enum round_kind kind = g->round.kind;
+	unsigned answered = g->round.answered;
 
+	/* No seed says whether it is still behind NAT, so it assumes that. */
+	if (kind == ROUND_JOIN && answered == 0 && g->was_relayed &&
+	    !addr_is_relayed(&s->n->self.addr))
+		take_relayed(s, g->relayed);
 	if (kind == ROUND_RENEW)
 		rotate(s);
 	else if (kind == ROUND_REPAIR && answered == 0)
@@ -180,6 +190,20 @@ void overlay_relay(struct step *s)
 		take_relayed(s, s->m->registration.relayed);
 }
 
+/* These dials run beside the repair, whose candidates may all time out. */
+static void dial_lan(struct step *s, const struct addr_list *lan)
+{
+	size_t first = (size_t)rng_below(&s->n->rng, lan->n);
+
+	for (size_t i = 0; i < lan->n && backbone_may_fall_back(s); i++) {
+		struct candidate c = { lan->v[(first + i) % lan->n],
+				       s->n->self.addr };
+
+		if (overlay_is_new(s, &c.addr))
+			overlay_dial(s, &c, DIAL_LAN);
+	}
+}
+
 /* While a line was down, the seeds may have removed this peer. */
 void overlay_on_line(struct step *s, const struct ev_line *ev)
 {
@@ -187,6 +211,10 @@ void overlay_on_line(struct step *s, const struct ev_line *ev)
 
 	if (s->n->stopped || !addr_equal(&ev->addr, &s->n->self.addr))
 		return;
+	if (ev->lan.n > 0) {
+		dial_lan(s, &ev->lan);
+		return;
+	}
 	if (!ev->taken) {
 		registration_renew_now(s);
 		overlay_repair(s);

@@ -86,7 +86,8 @@ void candidates_add(struct content *c, struct blob *b,
 	if (wide || direct < n)
 		read_machines(&all, b->slot);
 	/* The tunnels exist once there is a neighbor. */
-	if (!wide && n > 0 && b->ref.size >= LAN_BYTES)
+	if (!wide && n > 0 &&
+	    (b->ref.size >= LAN_BYTES || tunnels_open(c->me->tunnels) == 0))
 		lan_count = tunnels_lan(c->me->tunnels, lan);
 	for (size_t i = 0; i < lan_count; i++)
 		add(&all, &lan[i], true);

@@ -117,8 +117,13 @@ static void introduce(struct visitor *v, const struct msg_peer_request *m)
 {
 	struct member *me = v->me;
 	struct identity self = hub_self(me->hub);
+	struct lan_route route = { m->id.addr, v->conn->remote };
 	struct link *l;
 
+	route.local.port = m->id.addr.port;
+	if (addr_is_relayed(&self.addr) && addr_is_relayed(&m->id.addr) &&
+	    !v->conn->by_seed)
+		relays_note_lan(keys_relays(me->to_peers.keys), route);
 	if (talk_introduce(&v->talk, me->signer, &self, clock_ms() + SEND_MS) !=
 	    ERR_OK)
 		return;

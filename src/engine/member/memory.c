@@ -31,6 +31,9 @@ void facts_format(struct buf *b, const struct facts *f)
 		buf_fmt(b, "%s %s\n",
 			f->known[i].dialed ? "dialed" : "accepted",
 			addr_text(&f->known[i].addr).s);
+	for (size_t i = 0; i < f->lan.n; i++)
+		buf_fmt(b, "lan %s %s\n", addr_text(&f->lan.v[i].member).s,
+			addr_text(&f->lan.v[i].local).s);
 	buf_fmt(b, CHECK "%s\n", hash_text(hash_of(b->data, b->len)).s);
 }
 
@@ -51,6 +54,14 @@ static bool check(const char *text, size_t *n)
 	*n -= line;
 	is = hash_of(text, *n);
 	return crypto_equal(&is, &said);
+}
+
+static bool read_route(const char *text, size_t n, struct lan_route *r)
+{
+	size_t first = strcspn(text, " \n");
+
+	return first < n && addr_parse(text, first, &r->member) &&
+	       addr_parse(text + first + 1, n - first - 1, &r->local);
 }
 
 /* Words it does not know are from a later version. */
@@ -76,6 +87,8 @@ static bool read_line(const char *line, size_t n, struct facts *f)
 		good = decimal_read(value, left, SEQ_MAX, &f->published);
 	} else if (is_same_word("only_senders", line, word)) {
 		f->only_senders = true;
+	} else if (is_same_word("lan", line, word) && f->lan.n < LAN_ROUTES_MAX) {
+		good = read_route(value, left, &f->lan.v[f->lan.n++]);
 	} else if ((is_same_word("dialed", line, word) ||
 		    is_same_word("accepted", line, word)) &&
 		   f->known_count < KNOWN_MAX) {
@@ -171,6 +184,9 @@ void memory_begin(struct member *me, struct node_options *o)
 			now.incarnation + 1 + chance % INCARNATION_STEP;
 	o->known = me->memory.last.known;
 	o->known_count = me->memory.last.known_count;
+	o->was_relayed = now.lan.n > 0 && !addr_is_none(&o->relayed);
+	for (size_t i = now.lan.n; i-- > 0;)
+		relays_note_lan(keys_relays(me->to_peers.keys), now.lan.v[i]);
 	me->had_keeper =
 		me->memory.unread || (now.known_count > 0 && !now.only_senders);
 	now.port = me->bound.port;
@@ -194,6 +210,11 @@ static void look(struct member *me, bool ending)
 	now.incarnation = self.incarnation;
 	now.known_count = hub_known(me->hub, now.known);
 	now.only_senders = now.known_count > 0 && !me->had_keeper;
+	self = hub_self(me->hub); /* its messages may keep a former address */
+	if (addr_is_relayed(&self.addr))
+		now.lan = relays_lan(keys_relays(me->to_peers.keys));
+	else if (memory_previous(me) != 0) /* it may still become relayed */
+		now.lan = me->memory.last.lan;
 	write_facts(me, &now);
 }
 

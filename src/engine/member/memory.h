@@ -13,6 +13,7 @@
 #include "base/buf.h"
 #include "base/crypto.h"
 #include "core/node.h"
+#include "io/transport/relays.h"
 
 struct member;
 
@@ -22,6 +23,7 @@ struct facts {
 	uint64_t published;
 	struct known_peer known[KNOWN_MAX];
 	size_t known_count;
+	struct lan_routes lan; /* of a relayed run */
 	bool only_senders; /* none of them, ever, kept messages */
 };
 

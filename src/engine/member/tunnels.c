@@ -104,8 +104,15 @@ static void on_ring(const struct tunnel *l, const struct msg_relay *ring)
 
 /* --- one tunnel --- */
 
-static void note_lan(struct tunnel *l, struct addr_list lan)
+static void note_lan(struct tunnel *l, const struct msg_relay *m)
 {
+	struct addr_list lan = m->lan;
+
+	for (size_t i = 0; i < MIN(lan.n, m->locals.n); i++)
+		if (!addr_equal(&lan.v[i], &l->self.addr))
+			relays_note_lan(
+				keys_relays(l->owner->me->to_peers.keys),
+				(struct lan_route){ lan.v[i], m->locals.v[i] });
 	mutex_lock(&l->owner->mu);
 	for (l->lan_count = 0; l->lan_count < lan.n; l->lan_count++)
 		l->lan[l->lan_count] = lan.v[l->lan_count];
@@ -133,7 +140,7 @@ static enum err hold_tunnel(struct tunnel *l, struct talk *t,
 		if (e == ERR_OK && m.type == MSG_RING)
 			on_ring(l, &m.relay);
 		if (e == ERR_OK && m.type == MSG_RELAY_REPLY && m.relay.has_lan)
-			note_lan(l, m.relay.lan);
+			note_lan(l, &m.relay);
 		if (m.type == MSG_LIVELINESS || clock_ms() >= ping_ms) {
 			talk_post(t, &ping);
 			ping_ms = clock_ms() + c->interval_ms;
@@ -170,7 +177,7 @@ static enum err follow_verdict(struct tunnel *l, struct talk *t,
 			       const struct config_liveness *c)
 {
 	struct tunnels *r = l->owner;
-	struct ev_line news = { l->self.addr, verdict == RELAY_TAKEN };
+	struct ev_line news = { l->self.addr, .taken = verdict == RELAY_TAKEN };
 	enum err e;
 
 	if (news.taken)
@@ -223,10 +230,10 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 	me->tunnels->note(me->seeds, &l->seed, e);
 	if (e == ERR_OK) {
 		open_ms = -clock_ms();
-		note_lan(l, reply.relay.lan);
+		note_lan(l, &reply.relay);
 		e = follow_verdict(l, &t, reply.relay.verdict, &liveness);
 		open_ms += clock_ms();
-		note_lan(l, (struct addr_list){ 0 });
+		note_lan(l, &(struct msg_relay){ 0 });
 		message_clear(&reply);
 		talk_close(&t);
 		if (e == ERR_KEY) /* a rotation needs no warning */
@@ -242,11 +249,16 @@ static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 {
 	struct tunnel *l = (struct tunnel *)job;
 	struct tunnels *r = l->owner;
+	struct addr lan[LAN_MAX];
+	struct ev_line down = { l->self.addr, .lan.v = lan };
 
 	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete;
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
 		if (use_tunnel(l, w) > ms)
 			ms = PAUSE_MS;
+		down.lan.n = tunnels_lan(r, lan);
+		if (r->open == 0 && down.lan.n > 0)
+			r->tell(r->me->hub, &down);
 		stopped = back_off(w, ms) == ERR_STOPPED;
 	}
 	mutex_lock(&r->mu);
@@ -328,9 +340,13 @@ void tunnels_await(struct tunnels *r, const struct config_seed *seed)
 
 size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
 {
+	struct lan_routes known = relays_lan(keys_relays(r->me->to_peers.keys));
 	size_t n = 0;
 
 	mutex_lock(&r->mu);
+	if (r->tunnels != NULL && r->open == 0)
+		for (; n < MIN(known.n, LAN_MAX); n++)
+			out[n] = known.v[n].member;
 	for (const struct tunnel *l = r->tunnels; l != NULL; l = l->next)
 		if (l->lan_count > n) {
 			n = l->lan_count;

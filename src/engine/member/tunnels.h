@@ -24,7 +24,7 @@ void tunnels_await(struct tunnels *r, const struct config_seed *seed);
 /* Returns the number of open tunnels. From here on, r may be NULL. */
 size_t tunnels_open(const struct tunnels *r);
 /* Copies the members that a seed sees behind the same router, which may include
- * this one. Returns how many. */
+ * this one; while no tunnel is open, the last known ones. Returns how many. */
 size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX]);
 void tunnels_stop(struct tunnels *r);
 /* Waits for the threads, after tunnels_stop. */

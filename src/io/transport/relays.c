@@ -67,6 +67,34 @@ void relays_note(struct relays *r, const struct config_seed *seed,
 	mutex_unlock(&r->mu);
 }
 
+void relays_note_lan(struct relays *r, struct lan_route route)
+{
+	size_t i = 0;
+
+	if (r == NULL)
+		return;
+	mutex_lock(&r->mu);
+	while (i < r->lan.n && i < LAN_ROUTES_MAX - 1 &&
+	       !addr_equal(&r->lan.v[i].member, &route.member))
+		i++;
+	r->lan.n += i == r->lan.n;
+	memmove(&r->lan.v[1], &r->lan.v[0], i * sizeof route);
+	r->lan.v[0] = route;
+	mutex_unlock(&r->mu);
+}
+
+struct lan_routes relays_lan(struct relays *r)
+{
+	struct lan_routes lan = { 0 };
+
+	if (r == NULL)
+		return lan;
+	mutex_lock(&r->mu);
+	lan = r->lan;
+	mutex_unlock(&r->mu);
+	return lan;
+}
+
 bool relays_is_home(struct relays *r, const struct addr *a)
 {
 	struct addr home;

@@ -1,5 +1,6 @@
-/* The seeds through which this process reaches relayed members, and which of
- * them have failed lately (R28). Any thread; relays.mu is a leaf. */
+/* The seeds through which this process reaches relayed members, which of them
+ * have failed lately, and the members that it reaches without one (R28). Any
+ * thread; relays.mu is a leaf. */
 #ifndef IO_RELAYS_H
 #define IO_RELAYS_H
 
@@ -7,6 +8,7 @@
 #include "io/os/thread.h"
 
 #define RELAY_SEEDS_MAX (CONFIG_SEEDS_MAX + 1)
+#define LAN_ROUTES_MAX 16
 
 struct relay_seed {
 	struct config_seed seed;
@@ -15,11 +17,20 @@ struct relay_seed {
 	int64_t rtt_ms;   /* at its last answer */
 };
 
+/* Where relayed members listen in this machine's LAN; the latest first. */
+struct lan_routes {
+	struct lan_route {
+		struct addr member, local;
+	} v[LAN_ROUTES_MAX];
+	size_t n;
+};
+
 struct relays {
 	struct mutex mu;
 	struct addr home; /* what this machine's name yields, with port 0 */
 	size_t n;
 	struct relay_seed v[RELAY_SEEDS_MAX];
+	struct lan_routes lan;
 };
 
 /* Replaces the seeds. own: where a seed in this process listens, or NULL. Does
@@ -33,5 +44,8 @@ bool relays_is_home(struct relays *r, const struct addr *a);
 /* Records the round trip to a seed, or with -1 that it has not answered. */
 void relays_note(struct relays *r, const struct config_seed *seed,
 		 int64_t rtt_ms);
+/* Adds or replaces a member's route. From here on, r may be NULL. */
+void relays_note_lan(struct relays *r, struct lan_route route);
+struct lan_routes relays_lan(struct relays *r);
 
 #endif

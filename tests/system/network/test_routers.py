@@ -1,5 +1,6 @@
 """`relay = auto` behind real masquerading routers."""
 
+import hosts
 import pytest
 from net import wait_until
 from routers import all_answer, shops
@@ -30,3 +31,30 @@ def test_a_clone_does_not_answer_for_the_machine_whose_name_it_has(net):
                                    for m in till.ask("members")) == count, 30, "it is listed")
         clone.run("query", "echo", "x")
         assert original.file("queries") == clone.file("queries") == "x"
+
+
+def test_a_shop_works_after_a_restart_without_its_line(net):
+    """The tills were linked only to servers, and one returns with another address."""
+    with shops(net, 1, 2) as (network, servers, tills):
+        for till in tills:
+            till.up()
+        wait_until(lambda: all("\nlan " in till.file("state/memory") for till in tills), 30)
+        for till in tills:
+            till.down()
+        network.cut([tills[0].number])
+        hosts.run([*tills[1].prefix[:-3], "ip", "-batch", "-"],
+                  "address flush dev wire\naddress add 192.168.1.77/24 dev wire\n"
+                  f"route replace default via 192.168.1.254 {hosts.CUBIC}")
+        for till in tills:
+            till.up()
+        wait_until(lambda: all(till.status()["neighbors"] for till in tills), 40, "they meet")
+        for till, other in tills, tills[::-1]:
+            name = till.name
+            (till.directory / "sales").write_text(name)
+            for words in ("send", name), ("put", name, "2"), ("upload", "sales", f"{name}.sales"):
+                assert till.run(*words, "--wait=20").returncode == 0
+            wait_until(lambda: name in other.file("messages") and other.get(name) == "2")
+            assert other.run("download", f"{name}.sales", "copy", "--wait=20").returncode == 0
+            assert other.file("copy") == name
+        network.heal()
+        wait_until(lambda: all(till.name in servers[0].file("messages") for till in tills), 60)

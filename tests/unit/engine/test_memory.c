@@ -66,4 +66,36 @@ TEST(numbers_and_addresses_are_checked_all_the_same)
 	assert_false(reads("incarnation 9007199254740991\n"));
 	assert_false(reads("dialed localhost:1\n"));
 	assert_false(reads("no end"));
+	assert_false(reads("lan [febf:1::]:1\n"));
+	assert_false(reads("lan [febf:1::]:1 localhost:1\n"));
+}
+
+TEST(the_latest_routes_are_kept_in_a_file_that_every_release_can_read)
+{
+	static struct relays r;
+	struct facts f = { .known_count = KNOWN_MAX }, g;
+	struct addr longest = { .family = ADDR_V6, .port = 50000 };
+	struct buf b = { 0 };
+
+	memset(longest.ip, 0x22, sizeof longest.ip);
+	mutex_init(&r.mu);
+	for (unsigned i = 0; i < KNOWN_MAX; i++) {
+		struct lan_route route = { longest, longest };
+
+		f.known[i].addr = longest;
+		route.member.port += (uint16_t)(i / 2); /* each one moves once */
+		route.local.port += (uint16_t)i;
+		relays_note_lan(&r, route);
+	}
+	f.lan = relays_lan(&r);
+	facts_format(&b, &f);
+	assert_true(b.len < 8192);
+	assert_true(facts_parse(b.data, b.len, &g));
+	assert_int_equal(g.lan.n, LAN_ROUTES_MAX);
+	for (unsigned i = 0; i < LAN_ROUTES_MAX; i++) {
+		assert_int_equal(g.lan.v[i].member.port, 50031 - i);
+		assert_int_equal(g.lan.v[i].local.port, 50063 - 2 * i);
+	}
+	buf_free(&b);
+	mutex_destroy(&r.mu);
 }

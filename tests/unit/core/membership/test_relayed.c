@@ -327,7 +327,7 @@ static struct fixture *relayed_node(const struct addr *listed, size_t n)
 static void line_event(struct fixture *f, bool taken)
 {
 	step(f, &(struct event){ .kind = EV_LINE,
-				 .line = { relayed_addr(SELF), taken } });
+				 .line = { relayed_addr(SELF), .taken = taken } });
 }
 
 /* Sends a request from behind the one router; returns the slot or LINK_NONE. */
@@ -535,4 +535,80 @@ TEST(stops_following_redirects_until_a_dial_succeeds)
 	dial_replies(f, second, &busy);
 	effect_one(f, EF_DIAL);
 	fixture_free(f);
+}
+
+/* --- the LAN, without a seed --- */
+
+static void tunnels_fail(struct fixture *f)
+{
+	struct addr lan[] = { relayed_addr(1), relayed_addr(2), relayed_addr(3) };
+
+	step(f, &(struct event){ .kind = EV_LINE,
+				 .line = { relayed_addr(SELF),
+					   .lan = { lan, COUNT_OF(lan) } } });
+}
+
+static void both_dials_succeed(struct fixture *f)
+{
+	struct effect v[2];
+
+	assert_int_equal(effect_count(f, EF_DIAL), 2);
+	for (size_t i = 0; i < 2; i++)
+		v[i] = *effect_at(f, EF_DIAL, i);
+	for (size_t i = 0; i < 2; i++)
+		dial_accepted(f, v[i].dial.id,
+			      &(struct identity){ 7000, v[i].dial.to });
+}
+
+TEST(links_in_the_lan_last_until_the_repair_has_succeeded)
+{
+	struct addr servers[] = { number_addr(1), number_addr(2) };
+	struct fixture *f = relayed_node(NULL, 0);
+
+	tunnels_fail(f);
+	both_dials_succeed(f);
+	tunnels_fail(f);
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	assert_true(repairs(f));
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, servers, 2);
+	both_dials_succeed(f);
+	assert_int_equal(links_count(&f->node->n), 2);
+	assert_int_equal(backbone_surplus(&f->node->n), 0);
+	tunnels_fail(f);
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	fixture_free(f);
+}
+
+TEST(dials_in_the_lan_do_not_hold_up_the_repair)
+{
+	struct addr servers[] = { number_addr(1), number_addr(2) };
+	struct fixture *f = relayed_node(NULL, 0);
+
+	tunnels_fail(f);
+	assert_int_equal(effect_count(f, EF_DIAL), 2);
+	assert_true(repairs(f));
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, servers, 2);
+	both_dials_succeed(f);
+	fixture_free(f);
+}
+
+TEST(a_restart_resumes_the_relayed_address_only_if_no_seed_answers)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		struct node_options o = { .relayed = relayed_addr(SELF),
+					  .was_relayed = i % 2 == 1 };
+		struct fixture *f = node_at(number_addr(SELF), 1, o);
+		struct question q = { 0, ASK_REGISTER };
+		bool silent = i < 2;
+
+		start(f);
+		if (silent)
+			seed_silent(f, q);
+		else
+			seed_lists(f, q, NULL, 0);
+		assert_int_equal(effect_count(f, EF_JOINED), 1);
+		assert_int_equal(addr_is_relayed(&node_self(f->node)->addr),
+				 silent && o.was_relayed);
+		fixture_free(f);
+	}
 }
