@@ -3,7 +3,9 @@
  *
  *   remove.before   the file goes just before it is opened
  *   remove.after    the file goes just after it was opened
- *   remove.logged   the file goes just after its -wal file was opened */
+ *   remove.logged   the file goes just after its -wal file was opened
+ *   remove.renamed  the file goes just after it got its name
+ *   remove.reopened the file goes just before it is opened after that */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -57,3 +59,14 @@ int open(const char *file, int oflag, ...)
 }
 
 int open64(const char *file, int oflag, ...) __attribute__((alias("open")));
+
+int rename(const char *old, const char *new)
+{
+	int result = renameat(AT_FDCWD, old, AT_FDCWD, new);
+
+	remove_if_named("remove.renamed", new);
+	if (strstr(new, "/messages.db") != NULL)
+		renameat(AT_FDCWD, "remove.reopened", AT_FDCWD,
+			 "remove.before");
+	return result;
+}

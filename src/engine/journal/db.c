@@ -384,8 +384,12 @@ static enum err convert(struct db *d)
 		e = db_replace_file(d, DB_SUCCESSOR);
 		if (e == ERR_OK)
 			e = db_open(d);
+		/* Version 0 is an empty file in place of the copy. */
+		d->lost_writes |= d->version == 0;
 	}
 	(void)unlink(copy.s);
+	if (e == ERR_OK && d->lost_writes)
+		return db_fail(d, ERR_SYSTEM, "its conversion lost data");
 	return e;
 }
 

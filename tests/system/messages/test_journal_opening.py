@@ -47,6 +47,19 @@ def test_a_file_that_is_removed_during_recovery_is_written_again(machine, name, 
     machine.up().expect(["before", "retried", "after"])
 
 
+@pytest.mark.parametrize("moment", ["renamed", "reopened"])
+def test_a_file_that_is_removed_during_its_conversion_is_written_again(machine, moment):
+    machine.down()
+    machine.sql("PRAGMA auto_vacuum = NONE; VACUUM")
+    machine.env = preloaded("open_shim", machine.directory)  # disk_shim would hide its rename
+    wait_removed = remove_when_opened(machine, "messages.db", moment)
+    machine.up()
+    wait_removed()
+    machine.send(["after"])
+    machine.process.kill()
+    machine.up().expect(["before", "after"])
+
+
 @pytest.mark.parametrize("exists", [False, True], ids=["created", "opened"])
 def test_a_block_file_that_is_removed_at_once_is_written_again(machine, exists):
     earlier, later = bulk(3 * exists, prefix="earlier"), bulk(3)
