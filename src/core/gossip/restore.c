@@ -144,6 +144,19 @@ static void finish(struct step *s, const struct ev_restore *ev)
 	custody_pump(s);
 }
 
+/* The client's next message belongs to the new run, and may overtake its copy.
+ * The ages make ordered consumers wait for the copy. */
+static void send_copy(struct step *s, const struct identity *run)
+{
+	const struct origin *r = origins_find(&s->g->origins, run);
+	struct ages_out out = { .to = s->n->up };
+
+	if (r != NULL)
+		(void)ages_add(s, &out, r);
+	ages_flush(s, &out);
+	custody_pump(s);
+}
+
 void restore_step(struct step *s, const struct ev_restore *ev)
 {
 	if (ev->downtimes != NULL)
@@ -156,5 +169,5 @@ void restore_step(struct step *s, const struct ev_restore *ev)
 		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
 				 UNSAVED_URGENT);
 	if (ev->copy)
-		custody_pump(s);
+		send_copy(s, &ev->batch->v.batch->run);
 }
