@@ -216,6 +216,16 @@ void node_assign_row(struct node *n, const struct saved_batch *b,
 		u->rows = b->row;
 }
 
+bool node_is_volatile(struct node *n, const struct identity *run, uint64_t seq)
+{
+	const struct origin *r = origins_find(&n->g.origins, run);
+	const struct unsaved *u = &n->g.store.unsaved;
+	const struct stored *e = r != NULL ? store_find(r, seq) : NULL;
+
+	return u->enabled && e != NULL && r->own && seq > r->acked &&
+	       (e->saved_bytes == 0 || e->place >= u->writing);
+}
+
 enum err node_check_copy(struct node *n, const struct identity *run,
 			 uint64_t seq)
 {

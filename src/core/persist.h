@@ -105,6 +105,9 @@ void node_assign_row(struct node *n, const struct saved_batch *b,
  * more than a store is unacknowledged. */
 enum err node_check_copy(struct node *n, const struct identity *run,
 			 uint64_t seq);
+/* Returns whether a crash would lose this message: it is this daemon's, and
+ * neither the journal nor a neighbor has it yet. */
+bool node_is_volatile(struct node *n, const struct identity *run, uint64_t seq);
 /* Returns the highest seq of a run that a neighbor has announced or sent. */
 uint64_t node_announced(struct node *n, const struct identity *run);
 
