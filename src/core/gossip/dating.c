@@ -213,6 +213,9 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 	if (r->start > start || timeline_head(&r->timeline).seq > head)
 		store_revise(&g->store, r);
 	audit_watch(s, r);
+	/* A later run's messages may overtake those that are in flight. */
+	if (r->kin.later != NULL && timeline_head(&r->timeline).seq > head)
+		return true;
 	return head == 0 || r->start > start ||
 	       timeline_before(&r->timeline, s->now - IN_FLIGHT_MS) > head;
 }
