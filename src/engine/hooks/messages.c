@@ -4,15 +4,19 @@
 #include "engine/delivery/checkpoint.h"
 #include "engine/hooks/survivors.h"
 #include "io/os/clock.h"
-#include "engine/member/hub/hub.h"
+#include "engine/member/hub/hub_journal.h"
+#include "engine/member/journal.h"
 #include "engine/member/message_log.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #define LINK_WAIT_MS 2000     /* from the start until there is a neighbor */
 #define BACKLOG_WAIT_MS 10000 /* from then until its backlog has arrived */
 #define SKIPS_MAX 4096 /* read at a time, so that other hooks get a turn */
+#define COMMIT_POLL_US 100
+#define COMMIT_WAIT_US 10000 /* then other hooks get a turn */
 
 struct hook_feed {
 	struct member *me;
@@ -34,6 +38,7 @@ struct hook_feed {
 	struct buf restored, was_handled, was_sorted;
 	struct survivors *survivors; /* NULL: any neighbor causes a replay */
 	struct replay backlog;
+	struct sub_event held; /* with a batch: the next one; see is_safe */
 	bool collecting, caught_up;
 	size_t running; /* events that were taken and are not done */
 };
@@ -163,10 +168,17 @@ static void catch_up(struct hook_feed *f)
 	free_sets(f);
 }
 
+static bool take_waiting(struct hook_feed *f, struct sub_event *e)
+{
+	*e = f->held;
+	f->held.batch = NULL;
+	return e->batch != NULL || replay_take(&f->backlog, e);
+}
+
 /* Takes the next event of the backlog that has not expired while it waited. */
 static bool take_backlog(struct hook_feed *f, struct sub_event *e)
 {
-	while (replay_take(&f->backlog, e)) {
+	while (take_waiting(f, e)) {
 		hub_update_age(f->me->hub, e);
 		sub_expire(f->sub, e);
 		if (e->kind != SUB_SKIPPED)
@@ -178,12 +190,31 @@ static bool take_backlog(struct hook_feed *f, struct sub_event *e)
 
 static void note_if_complete(struct hook_feed *f)
 {
-	if (f->running == 0 && f->backlog.count == 0 &&
+	if (f->running == 0 && f->backlog.count == 0 && f->held.batch == NULL &&
 	    sub_is_current(f->sub) && sub_is_empty(f->sub))
 		f->handled.until = (uint64_t)clock_wall_ms();
 }
 
 /* --- reading --- */
+
+/* Waits briefly until the journal or a neighbor has the message, so that no
+ * hook acts on one that a crash then loses. Without either, waiting is useless.
+ */
+static bool is_safe(struct member *me, const struct range *r)
+{
+	for (unsigned us = COMMIT_POLL_US;
+	     hub_is_volatile(me->hub, &r->run, r->last); us *= 2) {
+		struct outlook o = hub_outlook(me->hub);
+
+		if (journal_state(me->journal).failing && !o.kept)
+			break;
+		if (us > COMMIT_WAIT_US)
+			return false;
+		journal_hurry(me->journal, o.published, 0);
+		usleep(us);
+	}
+	return true;
+}
 
 enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 {
@@ -198,6 +229,11 @@ enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 		result = FEED_WAIT;
 	else if (take_backlog(f, out) || read_event(f, out))
 		result = FEED_EVENT;
+	if (result == FEED_EVENT && out->batch != NULL &&
+	    !is_safe(f->me, &out->range)) {
+		f->held = *out;
+		result = FEED_WAIT;
+	}
 	f->running += result == FEED_EVENT;
 	note_if_complete(f);
 	(void)checkpoint_flush(&f->handled);
@@ -334,8 +370,7 @@ uint64_t hooks_feed_close(struct hook_feed *f)
 	if (f == NULL)
 		return 0;
 	note_if_complete(f);
-	while (replay_take(&f->backlog, &e) ||
-	       sub_read(f->sub, &e, 1, SIZE_MAX) > 0) {
+	while (take_waiting(f, &e) || sub_read(f->sub, &e, 1, SIZE_MAX) > 0) {
 		if (e.kind == SUB_SKIPPED)
 			checkpoint_add(&f->handled, &e.range);
 		else if (e.batch != NULL ? is_allowed(f, &e) : e.evicted)

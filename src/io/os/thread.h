@@ -15,7 +15,8 @@
  *   failures.mu   the list of failed member hooks        -
  *   feed.mu       the hooks' backlog and checkpoint      node.mu, sub.mu,
  *                                                        hooks.mu, queue.mu,
- *                                                        survivors.mu
+ *                                                        survivors.mu,
+ *                                                        journal.mu
  *   drain.mu      the order of queued single sends       burst.mu, route.mu,
  *                                                        publish.mu
  *   burst.mu      their queue                            -

@@ -18,7 +18,7 @@ from journal_host import bulk, numbered, pair, single
 from local_helpers import Raw
 from local_host import KEY
 from lone_messages import EARLIER, Publisher, Reader, Scene, start_program, wait_idle
-from net import SLOW, ms, wait_until
+from net import SLOW, holds, ms, wait_until
 from timers import SlowClock
 
 COPY, DEFERRED = 1, 2
@@ -82,6 +82,22 @@ def test_an_acknowledged_copy_survives_a_power_loss(net):
         assert scene.publisher.flush() == "ok"
         scene.publisher.process.kill()
     scene.host.up().expect([*EARLIER, "lone"])
+
+
+@uses_library
+@pytest.mark.parametrize("keeper", ["journal", "neighbor"])
+def test_a_hook_waits_until_a_crash_cannot_lose_its_message(net, keeper):
+    ran = net.directory / "ran"
+    scene = Scene(net, hooks__message=f"touch {ran}", hooks__message_topic="command")
+    scene.other.process.send_signal(signal.SIGSTOP)
+    with scene.host.disk("stall"):
+        scene.defer(topic="command")
+        holds(lambda: not ran.exists(), 0.4)
+        if keeper == "neighbor":
+            scene.revive_neighbor()
+            wait_until(ran.exists)
+    wait_until(ran.exists)
+    scene.revive_neighbor()
 
 
 def restart_without_the_copy(net):

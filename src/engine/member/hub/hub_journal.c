@@ -64,6 +64,16 @@ enum err hub_check_copy(struct hub *h, const struct identity *run, uint64_t seq)
 	return e;
 }
 
+bool hub_is_volatile(struct hub *h, const struct identity *run, uint64_t seq)
+{
+	bool is_volatile;
+
+	mutex_lock(&h->mu);
+	is_volatile = node_is_volatile(h->node, run, seq);
+	mutex_unlock(&h->mu);
+	return is_volatile;
+}
+
 void hub_reserve_row(struct hub *h, struct saved_batch *b)
 {
 	b->came_ms = clock_ms();
