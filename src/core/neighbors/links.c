@@ -9,24 +9,30 @@ link_set links_up(const struct neighbors *n)
 	return n->up;
 }
 
-link_set links_keepers(const struct neighbors *n)
+static link_set keepers(const struct neighbors *n, bool with_standbys)
 {
 	link_set set = 0;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (n->links[i].up && !n->links[i].transient)
+		if (n->links[i].up && !n->links[i].transient &&
+		    (with_standbys || !n->links[i].standby))
 			set |= link_bit(i);
 	return set;
 }
 
+link_set links_keepers(const struct neighbors *n)
+{
+	return keepers(n, true);
+}
+
 link_set links_witnesses(const struct neighbors *n)
 {
-	link_set set = links_keepers(n);
+	link_set set = keepers(n, !n->awaits_daemon);
 
 	for (uint8_t i = 0; i < LINK_SLOTS && !n->config->security.sign; i++)
 		if (n->links[i].require_signed)
 			set &= (link_set)~link_bit(i);
-	if (set != 0 || !n->transient)
+	if (set != 0 || !(n->transient || n->awaits_daemon))
 		return set;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (n->links[i].up && n->links[i].keeper_hops > 0)
@@ -36,9 +42,14 @@ link_set links_witnesses(const struct neighbors *n)
 
 uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except)
 {
+	const struct link_state *to = &n->links[except];
+	bool with_standbys = n->transient && !n->awaits_daemon;
+	bool forwards = n->standby && !n->config->security.require_signed;
 	uint8_t least = KEEPER_HOPS_MAX;
 
-	if ((links_keepers(n) & ~link_bit(except)) != 0)
+	if (n->transient ? !to->transient : !(forwards && to->standby))
+		return 0;
+	if ((keepers(n, with_standbys) & ~link_bit(except)) != 0)
 		return 1;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		uint8_t hops = n->links[i].keeper_hops;

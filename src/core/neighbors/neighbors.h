@@ -63,7 +63,7 @@ struct link_state {
 	bool require_signed;
 	bool values;         /* both ends hold values */
 	bool ids;            /* and compare them by Get Ids */
-	uint8_t keeper_hops; /* of a transient peer, as it last reported */
+	uint8_t keeper_hops; /* as it last reported */
 };
 
 struct neighbors {
@@ -71,6 +71,7 @@ struct neighbors {
 	struct identity self;
 	struct identity run; /* after EV_MOVE: the origin of own messages */
 	bool learn_address, stopped, standby, transient;
+	bool awaits_daemon; /* see struct node_options */
 	bool many_runs; /* new links offer `sums` */
 	bool many_files; /* more than a daemon without `marks` can hold */
 	struct rng rng;
@@ -91,10 +92,12 @@ link_set links_up(const struct neighbors *n);
 link_set links_keepers(const struct neighbors *n);
 /* Returns the neighbors whose acknowledgement counts (R23): the keepers that
  * accept this peer's messages. A transient peer without any may rely on
- * transient neighbors that are near a keeper. */
+ * transient neighbors that are near a keeper. A peer that awaits a daemon
+ * relies on standbys only in the same way. */
 link_set links_witnesses(const struct neighbors *n);
-/* Returns the hops to a keeper without using that link, or 0 if none is
- * near. */
+/* Returns the hops to a keeper without using that link, or 0 if none is near or
+ * that neighbor has no use for it. A standby that keeps messages or awaits a
+ * daemon does not count other standbys as keepers. */
 uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except);
 unsigned links_count(const struct neighbors *n);
 unsigned links_dialed(const struct neighbors *n);
