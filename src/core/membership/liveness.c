@@ -25,17 +25,14 @@ void liveness_heard(struct step *s, uint8_t slot)
 
 static void send_reply(struct step *s, uint8_t slot, uint64_t nonce)
 {
-	const struct link_state *l = &s->n->links[slot];
 	struct message *reply = say(s, link_bit(slot), MSG_LIVELINESS_REPLY);
 
 	reply->liveliness_reply = (struct msg_liveliness_reply){
 		.nonce = nonce,
 		.id = s->n->self,
 		.neighbors = links_count(s->n),
+		.keeper_hops = links_keeper_hops(s->n, slot),
 	};
-	if (s->n->transient && l->transient)
-		reply->liveliness_reply.keeper_hops =
-			links_keeper_hops(s->n, slot);
 }
 
 void liveness_on_ask(struct step *s, uint8_t slot,
