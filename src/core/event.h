@@ -120,6 +120,7 @@ struct event {
 		struct addr dial; /* EV_DIAL */
 		bool single;      /* EV_SINGLE */
 		const struct ev_restore *restore;
+		bool accept_standbys; /* EV_SYNC: ends awaits_daemon */
 		bool bytes_wait;  /* EV_CHECKED */
 		bool output_slow; /* EV_OUTPUT */
 		struct slice publish; /* from seq node_next_seq on */

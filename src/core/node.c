@@ -50,6 +50,7 @@ struct node *node_new(const struct node_options *o)
 	n->n.config = o->config;
 	n->n.self = o->self;
 	n->n.standby = o->standby;
+	n->n.awaits_daemon = o->awaits_daemon;
 	n->n.transient = o->transient;
 	n->n.learn_address = o->learn_address;
 	rng_init(&n->n.rng, o->rng_seed);
@@ -264,6 +265,7 @@ static void on_request_of_user(struct step *s, const struct event *ev)
 		gossip_on_publish(s, &ev->publish);
 		break;
 	case EV_SYNC:
+		s->n->awaits_daemon &= !ev->accept_standbys;
 		sync_begin(s);
 		break;
 	case EV_SINGLE:

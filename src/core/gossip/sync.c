@@ -119,8 +119,8 @@ static void settle(struct step *s)
 /* A publisher among other publishers asks them until one reaches a keeper. */
 static bool needs_relay(const struct step *s)
 {
-	return s->g->syncing && s->n->transient && s->n->up != 0 &&
-	       links_witnesses(s->n) == 0;
+	return s->g->syncing && (s->n->transient || s->n->awaits_daemon) &&
+	       s->n->up != 0 && links_witnesses(s->n) == 0;
 }
 
 void sync_tick(struct step *s)
@@ -225,6 +225,8 @@ void sync_on_have(struct step *s, uint8_t slot, const struct range_list *ranges)
 	struct neighbors *n = s->n;
 	uint64_t *taken = &s->g->taken;
 
+	if (n->awaits_daemon && n->links[slot].standby)
+		return;
 	for (size_t i = 0; i < ranges->n && !n->links[slot].transient; i++) {
 		const struct range *v = &ranges->v[i];
 

@@ -1,5 +1,5 @@
 /* A member that stands in for its host's daemon: admission, and making way. */
-#include "node_fixture.h"
+#include "ages_fixture.h"
 
 #include "core/stream.h"
 
@@ -177,5 +177,84 @@ TEST(messages_keep_their_origin_and_are_confirmed_after_a_move)
 	hear_range(f, link_up(f, 1), MSG_HAVE, &run, 1, 2);
 	assert_int_equal(node_outlook(f->node).taken, 2);
 	buf_free(&held);
+	fixture_free(f);
+}
+
+/* Returns a standby that has published a message. Link 0 is a standby too. */
+static struct fixture *beside_a_reader(bool awaits_daemon, bool transient)
+{
+	struct fixture *f = fixture_new(1);
+
+	node_free(f->node);
+	f->node = node_new(
+		&(struct node_options){ .config = &f->config,
+					.self = number_id(SELF),
+					.standby = true,
+					.transient = transient,
+					.awaits_daemon = awaits_daemon });
+	start(f);
+	assert_int_equal(admitted(f, OTHER_HOST, true, 1), 1);
+	play(f, "publish");
+	step_kind(f, EV_SYNC);
+	return f;
+}
+
+TEST(standby_acknowledges_only_once_no_daemon_is_awaited)
+{
+	for (int i = 0; i < 4; i++) {
+		bool awaits = i & 1;
+		struct fixture *f = beside_a_reader(awaits, i & 2);
+
+		play(f, "pass 300; 0 answers; 0 has me1");
+		assert_int_equal(node_outlook(f->node).taken, !awaits);
+		step(f, &(struct event){ EV_SYNC, .accept_standbys = true });
+		answer_ping(f, 0);
+		assert_int_equal(node_outlook(f->node).taken, 1);
+		fixture_free(f);
+	}
+}
+
+TEST(awaited_daemon_gets_the_message_and_acknowledges_at_once)
+{
+	struct fixture *f = beside_a_reader(true, true);
+
+	assert_int_equal(admitted(f, OTHER_HOST, false, 1), 1);
+	assert_int_equal(sent_count(f, 1), 1);
+	answer_ping(f, 1);
+	assert_int_equal(node_outlook(f->node).taken, 1);
+	fixture_free(f);
+}
+
+TEST(standby_near_a_daemon_acknowledges_for_it)
+{
+	for (int transient = 0; transient < 2; transient++) {
+		struct fixture *f = beside_a_reader(true, transient);
+		struct message m = { .type = MSG_LIVELINESS_REPLY };
+
+		assert_true(wait_said(f, MSG_LIVELINESS, 250));
+		m.liveliness_reply.nonce = f->node->n.links[0].ping_nonce;
+		m.liveliness_reply.keeper_hops = 1;
+		hear(f, 0, &m);
+		assert_int_equal(node_outlook(f->node).taken, 1);
+		fixture_free(f);
+	}
+}
+
+static uint64_t reported_hops(struct fixture *f)
+{
+	hear(f, 0, &(struct message){ .type = MSG_LIVELINESS });
+	return effect_one(f, EF_SAY)->say.liveliness_reply.keeper_hops;
+}
+
+TEST(standby_reports_a_daemon_to_which_it_would_forward)
+{
+	struct fixture *f = fixture_on_host(true);
+
+	assert_int_equal(admitted(f, OTHER_HOST, true, 2), 2);
+	assert_int_equal(reported_hops(f), 0);
+	assert_int_equal(admitted(f, OTHER_HOST, false, 1), 1);
+	assert_int_equal(reported_hops(f), 1);
+	f->config.security.require_signed = true;
+	assert_int_equal(reported_hops(f), 0);
 	fixture_free(f);
 }
