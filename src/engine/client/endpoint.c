@@ -7,6 +7,7 @@
 #include "engine/member/seeds.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #define STEP_MS 50  /* waits check this often for a stop and a new route */
 #define ASK_MS 5000 /* interval of requests for an acknowledgement */
@@ -169,15 +170,37 @@ static bool is_overdue(struct endpoint *e, int64_t progress_ms)
 		(now_ms - e->role_ms >= ANSWER_MS || e->role != ROLE_MEMBER));
 }
 
+int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms)
+{
+	int64_t end_ms = e->role_ms + role_grace_ms(e->o.profile->wait_ms);
+
+	if (!e->me->awaits_daemon)
+		return INT64_MAX;
+	if (clock_ms() < MIN(end_ms, limit_ms))
+		return MIN(end_ms, limit_ms);
+	e->me->awaits_daemon = false;
+	if (endpoint_hold(e) != NULL)
+		(void)hub_ask_taken(e->me->hub);
+	endpoint_release(e);
+	return INT64_MAX;
+}
+
 /* count: of the client's messages, or on a direct route a seq. */
 static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			       uint64_t count, struct patience w)
 {
 	int64_t progress_ms = clock_ms(), deadline_ms = w.deadline_ms;
+	int64_t limit_ms =
+		progress_ms + role_grace_ms(deadline_ms - progress_ms);
 	uint64_t confirmed, before = 0;
 
-	while ((confirmed = wait_step(e, r, count, next_step(deadline_ms))) <
-	       count) {
+	for (;;) {
+		int64_t due_ms = route_await_daemon(e, limit_ms);
+
+		confirmed = wait_step(e, r, count,
+				      next_step(MIN(due_ms, deadline_ms)));
+		if (confirmed >= count)
+			return ERR_OK;
 		if (confirmed > before)
 			progress_ms = clock_ms();
 		before = confirmed;
@@ -190,7 +213,6 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 					     : is_overdue(e, progress_ms))
 			return ERR_TIMEOUT;
 	}
-	return ERR_OK;
 }
 
 static enum err wait_all(struct endpoint *e, struct patience w)

@@ -50,6 +50,9 @@ struct endpoint {
  * deadline. Returns false if one remains. Call route_thaw either way. */
 bool route_freeze(struct endpoint *e, int64_t deadline_ms);
 void route_thaw(struct endpoint *e);
+/* Lets standbys acknowledge once the daemon's grace period or limit_ms has
+ * passed. Returns when that is due, or INT64_MAX. */
+int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms);
 /* The burst's sink. */
 enum err route_publish(void *endpoint, const struct line *v, size_t n,
 		       size_t *sent);

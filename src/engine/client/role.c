@@ -1,5 +1,8 @@
 #include "engine/client/role.h"
 
+#define GRACE_MIN_MS 10 /* shorter timeouts only poll */
+#define GRACE_MAX_MS 10000
+
 enum role role_next(enum role now, const struct situation *s)
 {
 	if (s->pinned)
@@ -18,4 +21,11 @@ enum role role_next(enum role now, const struct situation *s)
 	if (now == ROLE_STARTING && s->offer == OFFER_UNFIT)
 		return ROLE_REFUSED;
 	return s->wait_over ? ROLE_CUT_OFF : ROLE_WAITING;
+}
+
+int64_t role_grace_ms(int64_t timeout_ms)
+{
+	if (timeout_ms / 2 < GRACE_MIN_MS)
+		return GRACE_MIN_MS;
+	return timeout_ms / 2 < GRACE_MAX_MS ? timeout_ms / 2 : GRACE_MAX_MS;
 }

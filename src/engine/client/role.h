@@ -4,6 +4,7 @@
 #define CLIENT_ROLE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum role {
 	ROLE_STARTING,
@@ -34,5 +35,8 @@ struct situation {
 };
 
 enum role role_next(enum role now, const struct situation *s);
+/* Returns how long unacknowledged messages wait for a restarting daemon, given
+ * their timeout. The rest of it is left for other members. */
+int64_t role_grace_ms(int64_t timeout_ms);
 
 #endif

@@ -150,7 +150,7 @@ static struct situation assess(struct endpoint *e, struct attach *a,
 		e->role == ROLE_CUT_OFF || waited_ms >= e->o.profile->wait_ms;
 	s.grace_over = s.wait_over || waited_ms >= PROFILE_WAIT_MS ||
 		       (client.confirmed < client.added &&
-			waited_ms >= e->o.profile->wait_ms / 2);
+			waited_ms >= role_grace_ms(e->o.profile->wait_ms));
 	return s;
 }
 
@@ -266,6 +266,10 @@ static void decide(struct endpoint *e, struct buf *why)
 	prepare_link(e, link, true);
 	s = assess(e, link, why);
 	next = role_next(e->role, &s);
+	/* A former client has already waited for its daemon. */
+	e->me->awaits_daemon =
+		next == ROLE_MEMBER && !s.pinned && e->role == ROLE_STARTING &&
+		s.offer != OFFER_UNFIT && e->me->reserved.durable;
 	if (next != ROLE_CLIENT)
 		framed_close(&link->conn);
 	if (next == ROLE_MEMBER && e->started && !join(e))
@@ -320,6 +324,7 @@ static void look_as_member(struct endpoint *e, struct buf *why)
 	member_release(e->me, e->o.profile);
 	connect_pair(e);
 	if (!try_to_move(e, why)) {
+		(void)route_await_daemon(e, INT64_MAX);
 		/* The daemon of a new marker may still be starting. */
 		if (clock_ms() - e->unreserved_ms > 2 * MARKER_WAIT_MS)
 			warn_withheld(e, false);
@@ -420,6 +425,7 @@ void endpoint_linger(struct endpoint *e, int ms)
 	struct pollfd fds[ENDPOINT_FDS];
 
 	e->ending = true;
+	(void)route_await_daemon(e, 0);
 	ms = clock_sooner(ms, endpoint_watch(e, fds));
 	if (poll(fds, ENDPOINT_FDS, ms) >= 0)
 		endpoint_tend(e, fds);

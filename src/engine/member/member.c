@@ -139,6 +139,7 @@ enum err member_identify(struct member *me, const struct places *listen,
 	if (me->evidence == NULL)
 		return ERR_NOMEM;
 	out->standby = me->standby;
+	out->awaits_daemon = me->awaits_daemon;
 	out->transient = me->transient;
 	out->journaled =
 		me->is_daemon && me->state != NULL && me->config->store.persist;

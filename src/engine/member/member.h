@@ -83,6 +83,7 @@ struct member {
 	struct reserved reserved; /* for the daemon of this machine */
 	int64_t started_ms;       /* of the program */
 	bool takes_over;          /* the program was its client */
+	atomic_bool awaits_daemon; /* see struct node_options */
 	struct expiries expiries;
 	struct line_quota duplicate_lines;
 	_Atomic int64_t message_lines_ms; /* see may_log_each */

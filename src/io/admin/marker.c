@@ -251,6 +251,8 @@ struct reserved marker_check(const struct profile *o, const struct config *c)
 			read_file(dirfd(dir), e->d_name, &k.markers);
 	closedir(dir);
 	r.marked = k.markers.len > 0;
+	buf_str(new_line(&k), "peer.state_dir=");
+	r.durable = r.marked && has_line(&k);
 	if (r.marked && o->config_path != NULL) {
 		add_path(new_line(&k), "file", o->config_path);
 		k.same_file = has_line(&k);

@@ -160,6 +160,27 @@ def test_a_member_hands_the_only_copy_of_a_message_to_the_daemon(local, far):
     wait_until(lambda: reader.lines() == [b"only copy"])
 
 
+@BOTH_KINDS
+@pytest.mark.parametrize("returns", [True, False])
+def test_a_sender_gives_its_daemon_time_to_restart(net, kind, returns):
+    net.start_seeds(1)
+    local = LocalHost(net, free_address(net))
+    local.configure(IDENTITY)
+    local.daemon().ends()
+    reader = local.pipeline("--receive")
+    wait = (60 if returns else 5) * SLOW
+    code = f"import seedpeer; p = seedpeer.Peer(); p.send('order'); p.flush({wait}); p.close()"
+    argv = {"pipeline": [PEER, "--send", "--wait", str(wait), "order"],
+            "library": [sys.executable, "-c", code]}[kind]
+    sender = local.start(argv, kind, env={"PYTHONPATH": str(BIN / "lib")})
+    wait_until(reader.lines)
+    if returns:
+        reader.ends()
+        local.daemon()
+    assert sender.wait() == 0
+    assert not returns or local.status()["store_messages"] == 1
+
+
 def test_a_member_moves_to_a_daemon_that_skips_its_history(local, far):
     local.configure({"gossip.catch_up": "no"})
     sender = local.pipeline("--send")

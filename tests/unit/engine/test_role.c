@@ -79,3 +79,14 @@ TEST(next_role_matches_the_table_in_every_situation)
 			for (unsigned flags = 0; flags < 1u << FLAGS; flags++)
 				check(now, offer, flags);
 }
+
+TEST(grace_is_half_of_the_timeout_within_limits)
+{
+	static const int64_t rows[][2] = {
+		{ 0, 10 },       { 2, 10 },        { 1600, 800 },
+		{ 10000, 5000 }, { 60000, 10000 }, { INT64_MAX, 10000 }
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		assert_int_equal(role_grace_ms(rows[i][0]), rows[i][1]);
+}

@@ -75,6 +75,15 @@ MARKER_TEST(daemons_file_is_reserved_even_where_the_daemon_overrides_it)
 	expect_unshared("copy", NULL, "peer.listen");
 }
 
+MARKER_TEST(only_a_daemon_with_a_state_dir_is_durable)
+{
+	assert_false(check("config", NULL, NULL).durable);
+	assert_true(mark("peer.state_dir="));
+	assert_false(check("config", NULL, NULL).durable);
+	assert_true(mark(NULL));
+	assert_true(check("config", NULL, NULL).durable);
+}
+
 MARKER_TEST(own_option_is_never_reserved)
 {
 	assert_true(mark(NULL));

@@ -120,12 +120,13 @@ void hub_wait_settled(struct hub *h, int64_t deadline_ms)
 /* An earlier question that is still open becomes this one. */
 uint64_t hub_ask_taken(struct hub *h)
 {
+	struct event ev = { EV_SYNC, .accept_standbys = !h->me->awaits_daemon };
 	struct work w;
 	uint64_t seq;
 
 	hub_begin(h, &w);
 	seq = node_next_seq(h->node) - 1;
-	hub_step_locked(h, &(struct event){ .kind = EV_SYNC }, &w);
+	hub_step_locked(h, &ev, &w);
 	hub_done(h, &w);
 	return seq;
 }
