@@ -172,10 +172,11 @@ static bool is_overdue(struct endpoint *e, int64_t progress_ms)
 
 int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms)
 {
-	int64_t end_ms = e->role_ms + role_grace_ms(e->o.profile->wait_ms);
+	int64_t end_ms;
 
-	if (!e->me->awaits_daemon)
+	if (e->role != ROLE_MEMBER || !e->me->awaits_daemon)
 		return INT64_MAX;
+	end_ms = e->role_ms + role_grace_ms(e->o.profile->wait_ms);
 	if (clock_ms() < MIN(end_ms, limit_ms))
 		return MIN(end_ms, limit_ms);
 	e->me->awaits_daemon = false;
@@ -190,8 +191,10 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			       uint64_t count, struct patience w)
 {
 	int64_t progress_ms = clock_ms(), deadline_ms = w.deadline_ms;
-	int64_t limit_ms =
-		progress_ms + role_grace_ms(deadline_ms - progress_ms);
+	int64_t timeout_ms = deadline_ms != INT64_MAX
+				     ? deadline_ms - progress_ms
+				     : e->o.profile->wait_ms;
+	int64_t limit_ms = progress_ms + role_grace_ms(timeout_ms);
 	uint64_t confirmed, before = 0;
 
 	for (;;) {

@@ -1,5 +1,8 @@
 #include "engine/client/role.h"
 
+#include <sys/param.h>
+
+#define FALLBACK_MS 2000
 #define GRACE_MIN_MS 10 /* shorter timeouts only poll */
 #define GRACE_MAX_MS 10000
 
@@ -25,7 +28,7 @@ enum role role_next(enum role now, const struct situation *s)
 
 int64_t role_grace_ms(int64_t timeout_ms)
 {
-	if (timeout_ms / 2 < GRACE_MIN_MS)
-		return GRACE_MIN_MS;
-	return timeout_ms / 2 < GRACE_MAX_MS ? timeout_ms / 2 : GRACE_MAX_MS;
+	int64_t grace_ms = MAX(timeout_ms / 2, timeout_ms - FALLBACK_MS);
+
+	return MAX(GRACE_MIN_MS, MIN(grace_ms, GRACE_MAX_MS));
 }

@@ -35,8 +35,8 @@ struct situation {
 };
 
 enum role role_next(enum role now, const struct situation *s);
-/* Returns how long unacknowledged messages wait for a restarting daemon, given
- * their timeout. The rest of it is left for other members. */
+/* Returns how long a member waits for a daemon's acknowledgement. The rest of
+ * the timeout is left for a standby's. */
 int64_t role_grace_ms(int64_t timeout_ms);
 
 #endif

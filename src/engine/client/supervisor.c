@@ -150,7 +150,7 @@ static struct situation assess(struct endpoint *e, struct attach *a,
 		e->role == ROLE_CUT_OFF || waited_ms >= e->o.profile->wait_ms;
 	s.grace_over = s.wait_over || waited_ms >= PROFILE_WAIT_MS ||
 		       (client.confirmed < client.added &&
-			waited_ms >= role_grace_ms(e->o.profile->wait_ms));
+			waited_ms >= e->o.profile->wait_ms / 2);
 	return s;
 }
 
@@ -266,10 +266,8 @@ static void decide(struct endpoint *e, struct buf *why)
 	prepare_link(e, link, true);
 	s = assess(e, link, why);
 	next = role_next(e->role, &s);
-	/* A former client has already waited for its daemon. */
 	e->me->awaits_daemon =
-		next == ROLE_MEMBER && !s.pinned && e->role == ROLE_STARTING &&
-		s.offer != OFFER_UNFIT && e->me->reserved.durable;
+		!s.pinned && s.offer != OFFER_UNFIT && e->me->reserved.durable;
 	if (next != ROLE_CLIENT)
 		framed_close(&link->conn);
 	if (next == ROLE_MEMBER && e->started && !join(e))

@@ -168,7 +168,7 @@ def test_a_sender_gives_its_daemon_time_to_restart(net, kind, returns):
     local.configure(IDENTITY)
     local.daemon().ends()
     reader = local.pipeline("--receive")
-    wait = (60 if returns else 5) * SLOW
+    wait = (60 if returns else 4) * SLOW
     code = f"import seedpeer; p = seedpeer.Peer(); p.send('order'); p.flush({wait}); p.close()"
     argv = {"pipeline": [PEER, "--send", "--wait", str(wait), "order"],
             "library": [sys.executable, "-c", code]}[kind]

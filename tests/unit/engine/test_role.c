@@ -80,11 +80,11 @@ TEST(next_role_matches_the_table_in_every_situation)
 				check(now, offer, flags);
 }
 
-TEST(grace_is_half_of_the_timeout_within_limits)
+TEST(grace_leaves_time_for_a_standby)
 {
 	static const int64_t rows[][2] = {
 		{ 0, 10 },       { 2, 10 },        { 1600, 800 },
-		{ 10000, 5000 }, { 60000, 10000 }, { INT64_MAX, 10000 }
+		{ 10000, 8000 }, { 60000, 10000 }, { INT64_MAX, 10000 }
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
