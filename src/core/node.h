@@ -38,6 +38,7 @@ struct node_options {
 	bool was_relayed;   /* its LAN knows it by that address */
 	bool sends_only;    /* it asks for no history, so it learns no ages */
 	bool standby;       /* it leaves when its host has a daemon again */
+	bool awaits_daemon; /* standbys do not acknowledge yet (R23) */
 	bool takes_over;    /* from a daemon: its consumer started earlier */
 	bool transient;     /* it only publishes, so it acknowledges nothing */
 	bool journaled;     /* see core/persist.h */

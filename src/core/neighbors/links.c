@@ -9,24 +9,30 @@ link_set links_up(const struct neighbors *n)
 	return n->up;
 }
 
-link_set links_keepers(const struct neighbors *n)
+static link_set keepers(const struct neighbors *n, bool with_standbys)
 {
 	link_set set = 0;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (n->links[i].up && !n->links[i].transient)
+		if (n->links[i].up && !n->links[i].transient &&
+		    (with_standbys || !n->links[i].standby))
 			set |= link_bit(i);
 	return set;
 }
 
+link_set links_keepers(const struct neighbors *n)
+{
+	return keepers(n, true);
+}
+
 link_set links_witnesses(const struct neighbors *n)
 {
-	link_set set = links_keepers(n);
+	link_set set = keepers(n, !n->awaits_daemon);
 
 	for (uint8_t i = 0; i < LINK_SLOTS && !n->config->security.sign; i++)
 		if (n->links[i].require_signed)
 			set &= (link_set)~link_bit(i);
-	if (set != 0 || !n->transient)
+	if (set != 0 || !(n->transient || n->awaits_daemon))
 		return set;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (n->links[i].up && n->links[i].keeper_hops > 0)
@@ -34,16 +40,32 @@ link_set links_witnesses(const struct neighbors *n)
 	return set;
 }
 
+/* Each kind of peer counts other keepers, so it reports only to its own kind. */
+static bool reports_hops(const struct neighbors *n, const struct link_state *to)
+{
+	if (n->transient)
+		return to->transient;
+	if (n->standby)
+		return to->standby && !n->config->security.require_signed;
+	return !to->transient && !to->standby &&
+	       addr_is_relayed(&n->self.addr) &&
+	       addr_is_relayed(&to->info.id.addr);
+}
+
 uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except)
 {
+	link_set near = keepers(n, n->transient && !n->awaits_daemon);
 	uint8_t least = KEEPER_HOPS_MAX;
 
+	if (!reports_hops(n, &n->links[except]))
+		return 0;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		const struct link_state *l = &n->links[i];
 
 		if (i == except || !l->up)
 			continue;
-		if (!l->transient && (n->transient || l->backbone))
+		if ((near & link_bit(i)) != 0 &&
+		    (n->transient || n->standby || l->backbone))
 			return 1;
 		if (l->keeper_hops > 0 && l->keeper_hops < least)
 			least = l->keeper_hops;

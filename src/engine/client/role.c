@@ -1,5 +1,11 @@
 #include "engine/client/role.h"
 
+#include <sys/param.h>
+
+#define FALLBACK_MS 2000
+#define GRACE_MIN_MS 10 /* shorter timeouts only poll */
+#define GRACE_MAX_MS 10000
+
 enum role role_next(enum role now, const struct situation *s)
 {
 	if (s->pinned)
@@ -18,4 +24,11 @@ enum role role_next(enum role now, const struct situation *s)
 	if (now == ROLE_STARTING && s->offer == OFFER_UNFIT)
 		return ROLE_REFUSED;
 	return s->wait_over ? ROLE_CUT_OFF : ROLE_WAITING;
+}
+
+int64_t role_grace_ms(int64_t timeout_ms)
+{
+	int64_t grace_ms = MAX(timeout_ms / 2, timeout_ms - FALLBACK_MS);
+
+	return MAX(GRACE_MIN_MS, MIN(grace_ms, GRACE_MAX_MS));
 }

@@ -4,6 +4,7 @@
 #define CLIENT_ROLE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum role {
 	ROLE_STARTING,
@@ -34,5 +35,8 @@ struct situation {
 };
 
 enum role role_next(enum role now, const struct situation *s);
+/* Returns how long a member waits for a daemon's acknowledgement. The rest of
+ * the timeout is left for a standby's. */
+int64_t role_grace_ms(int64_t timeout_ms);
 
 #endif

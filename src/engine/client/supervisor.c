@@ -266,6 +266,8 @@ static void decide(struct endpoint *e, struct buf *why)
 	prepare_link(e, link, true);
 	s = assess(e, link, why);
 	next = role_next(e->role, &s);
+	e->me->awaits_daemon =
+		!s.pinned && s.offer != OFFER_UNFIT && e->me->reserved.durable;
 	if (next != ROLE_CLIENT)
 		framed_close(&link->conn);
 	if (next == ROLE_MEMBER && e->started && !join(e))
@@ -320,6 +322,7 @@ static void look_as_member(struct endpoint *e, struct buf *why)
 	member_release(e->me, e->o.profile);
 	connect_pair(e);
 	if (!try_to_move(e, why)) {
+		(void)route_await_daemon(e, INT64_MAX);
 		/* The daemon of a new marker may still be starting. */
 		if (clock_ms() - e->unreserved_ms > 2 * MARKER_WAIT_MS)
 			warn_withheld(e, false);
@@ -420,6 +423,7 @@ void endpoint_linger(struct endpoint *e, int ms)
 	struct pollfd fds[ENDPOINT_FDS];
 
 	e->ending = true;
+	(void)route_await_daemon(e, 0);
 	ms = clock_sooner(ms, endpoint_watch(e, fds));
 	if (poll(fds, ENDPOINT_FDS, ms) >= 0)
 		endpoint_tend(e, fds);
