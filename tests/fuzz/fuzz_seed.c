@@ -237,6 +237,12 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 	va_end(args);
 }
 
+void evidence_mark_machine(struct evidence *e, const struct addr *about)
+{
+	(void)e;
+	(void)about;
+}
+
 void evidence_name(struct evidence *e, const struct addr *about,
 		   const char *name)
 {
