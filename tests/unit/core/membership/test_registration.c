@@ -538,3 +538,20 @@ TEST(lost_links_cause_one_renewal_without_a_rotation)
 	assert_false(tick_heard_until(f, EF_SEED, 45000));
 	fixture_free(f);
 }
+
+TEST(the_short_period_of_a_verification_ends_if_the_seed_falls_silent)
+{
+	struct fixture *f = fixture_new(1);
+	unsigned rounds = 0;
+	int64_t end_ms;
+
+	join_four(f);
+	assert_true(tick_heard_until(f, EF_SEED, 70000));
+	answer_seen_as(f, 0, number_addr(SELF), true, 4000);
+	for (end_ms = f->now + 600000; f->now < end_ms; rounds++) {
+		assert_true(tick_heard_until(f, EF_SEED, 70000));
+		seed_silent(f, (struct question){ 0, ASK_REGISTER });
+	}
+	assert_in_range(rounds, 10, 50);
+	fixture_free(f);
+}
