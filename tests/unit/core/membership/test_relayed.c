@@ -602,6 +602,8 @@ TEST(a_restart_resumes_the_relayed_address_only_if_no_seed_answers)
 		bool silent = i < 2;
 
 		start(f);
+		assert_int_equal(relayed_asks(f, 1, false) == LINK_NONE,
+				 o.was_relayed);
 		if (silent)
 			seed_silent(f, q);
 		else
@@ -609,6 +611,7 @@ TEST(a_restart_resumes_the_relayed_address_only_if_no_seed_answers)
 		assert_int_equal(effect_count(f, EF_JOINED), 1);
 		assert_int_equal(addr_is_relayed(&node_self(f->node)->addr),
 				 silent && o.was_relayed);
+		assert_int_not_equal(relayed_asks(f, 2, false), LINK_NONE);
 		fixture_free(f);
 	}
 }
