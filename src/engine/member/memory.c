@@ -12,6 +12,7 @@
 #define FILE_NAME "memory"
 #define FILE_MAX 8192 /* KNOWN_MAX lines and some */
 #define SUCCESSOR_MS 60000
+#define LAN_PREFIX_BYTES 2
 #define LOOK_MS 2000
 #define FIRST_LOOK_MS 500 /* the first links are there */
 #define HEAD "seedpeer-memory 1\n"
@@ -100,6 +101,18 @@ static bool read_line(const char *line, size_t n, struct facts *f)
 	return good;
 }
 
+bool facts_fit_lan(const struct facts *f, const struct addr *own)
+{
+	for (size_t i = 0; i < f->lan.n; i++) {
+		const struct addr *a = &f->lan.v[i].local;
+
+		if (addr_is_loopback(own) || a->family != own->family ||
+		    memcmp(a->ip, own->ip, LAN_PREFIX_BYTES) == 0)
+			return true;
+	}
+	return false;
+}
+
 bool facts_parse(const char *text, size_t n, struct facts *f)
 {
 	size_t at = sizeof HEAD - 1;
@@ -184,7 +197,8 @@ void memory_begin(struct member *me, struct node_options *o)
 			now.incarnation + 1 + chance % INCARNATION_STEP;
 	o->known = me->memory.last.known;
 	o->known_count = me->memory.last.known_count;
-	o->was_relayed = now.lan.n > 0 && !addr_is_none(&o->relayed);
+	o->was_relayed =
+		facts_fit_lan(&now, &o->self.addr) && !addr_is_none(&o->relayed);
 	for (size_t i = now.lan.n; i-- > 0;)
 		relays_note_lan(keys_relays(me->to_peers.keys), now.lan.v[i]);
 	me->had_keeper =

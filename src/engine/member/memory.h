@@ -54,5 +54,8 @@ void memory_end(struct member *me);
 /* The file, and back; false: it was not written by this function. */
 void facts_format(struct buf *b, const struct facts *f);
 bool facts_parse(const char *text, size_t n, struct facts *f);
+/* Returns whether a machine with that address may still be in the LAN of the
+ * routes. A loopback address means that it has none yet. */
+bool facts_fit_lan(const struct facts *f, const struct addr *own);
 
 #endif

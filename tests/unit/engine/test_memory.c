@@ -99,3 +99,18 @@ TEST(the_latest_routes_are_kept_in_a_file_that_every_release_can_read)
 	buf_free(&b);
 	mutex_destroy(&r.mu);
 }
+
+TEST(a_machine_that_has_moved_is_not_in_its_former_lan)
+{
+	struct addr a = { .family = ADDR_V4, .ip = { 192, 168, 1, 2 } };
+	struct addr none = addr_loopback(&a);
+	struct facts f = { .lan.v[0].local = a };
+
+	assert_false(facts_fit_lan(&f, &none));
+	f.lan.n = 1;
+	assert_true(facts_fit_lan(&f, &none));
+	a.ip[2]++;
+	assert_true(facts_fit_lan(&f, &a));
+	a.ip[1]++;
+	assert_false(facts_fit_lan(&f, &a));
+}
