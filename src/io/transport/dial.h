@@ -26,6 +26,7 @@ struct dialing {
 
 	enum dial_route route; /* result */
 	int64_t rtt_ms;        /* result: of the request */
+	struct addr tried;     /* private: the remembered LAN address */
 };
 
 /* Connects, runs the handshake and sends the request. The errors are those of
