@@ -363,6 +363,18 @@ TEST(writes_and_reads_every_field)
 		assert_true(seen[i]);
 }
 
+#define EIGHT(a) "[" a "," a "," a "," a "," a "," a "," a "," a "]"
+
+TEST(the_two_lists_of_a_relay_reply_do_not_overlap)
+{
+	const char *text = json("{'type':'Relay Reply','verdict':'ok','lan':"
+				EIGHT(TX) ",'locals':" EIGHT("'1.2.3.4:5'") "}");
+	struct batch *b = NULL;
+
+	assert_int_equal(rewrite(text, strlen(text), &b, NULL), ERR_OK);
+	assert_frame(b, text);
+}
+
 #define LIVELINESS "{'type':'Liveliness','nonce':"
 #define MESSAGE                                                   \
 	"{'type':'Message','origin':'1.2.3.4:5','incarnation':3," \

@@ -615,3 +615,18 @@ TEST(a_restart_resumes_the_relayed_address_only_if_no_seed_answers)
 		fixture_free(f);
 	}
 }
+
+TEST(remembered_relayed_neighbors_do_not_end_the_repair)
+{
+	struct known_peer known[] = { { relayed_addr(1), true },
+				      { relayed_addr(2), true } };
+	struct node_options o = { .known = known, .known_count = 2 };
+	struct fixture *f = node_at(relayed_addr(SELF), 1, o);
+
+	start(f);
+	seed_silent(f, (struct question){ 0, ASK_REGISTER });
+	both_dials_succeed(f);
+	assert_int_equal(links_count(&f->node->n), 2);
+	assert_int_equal(backbone_links_counted(&f->node->n), 0);
+	fixture_free(f);
+}
