@@ -227,9 +227,10 @@ static void run_message(struct call *n)
 	if (e->evicted)
 		drop(h, sub_event_count(e));
 	if (ahead)
-		hooks_feed_commit(h->feed, e);
+		n->pending = hooks_feed_commit(h->feed, e);
 	if (run_call(n))
 		hooks_feed_done(h->feed, e, h->resume || (durable && !ahead));
+	free(n->pending);
 	batch_release(e->batch);
 }
 

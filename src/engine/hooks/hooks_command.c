@@ -332,6 +332,7 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 {
 	struct env env;
 	struct spawn s = { .argv = c->argv,
+			   .removes = n->pending,
 			   .output_max = LOG_OUTPUT_MAX,
 			   .tail_max = n->value != NULL ? APPLY_OUTPUT_MAX : 0,
 			   .timeout_ms = timeout_ms,

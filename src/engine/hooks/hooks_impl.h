@@ -73,6 +73,7 @@ struct call {
 	int64_t time_ms;          /* since 1970 */
 	struct sub_event event;   /* MESSAGE: a single one; LOST */
 	struct plain_text topic;  /* in that */
+	char *pending;            /* MESSAGE: see hooks_feed_commit */
 	struct about about;       /* of a member */
 	struct value_run *value;  /* VALUE */
 	bool saved;               /* the roster records this event */

@@ -1,15 +1,19 @@
 #include "engine/hooks/messages.h"
 
+#include "base/crypto.h"
 #include "core/consumer/replay.h"
 #include "engine/delivery/checkpoint.h"
 #include "engine/hooks/survivors.h"
 #include "io/os/clock.h"
+#include "io/os/files.h"
 #include "engine/member/hub/hub_journal.h"
 #include "engine/member/journal.h"
 #include "engine/member/message_log.h"
 #include "wire/codec.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define LINK_WAIT_MS 2000     /* from the start until there is a neighbor */
@@ -17,11 +21,13 @@
 #define SKIPS_MAX 4096 /* read at a time, so that other hooks get a turn */
 #define COMMIT_POLL_US 100
 #define COMMIT_WAIT_US 10000 /* then other hooks get a turn */
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 
 struct hook_feed {
 	struct member *me;
 	struct sub *sub;
 	struct state *state; /* NULL: nothing is recorded */
+	struct buf boot_id;  /* empty: unknown, or not needed */
 	int64_t opened_ms;
 	uint64_t count_max, bytes_max; /* of the backlog */
 	bool resumes;   /* from the checkpoint of an earlier run */
@@ -52,10 +58,27 @@ static void free_sets(struct hook_feed *f)
 
 /* --- the backlog; mu is held --- */
 
+/* Names the file that shows that a message's hook has not started. It is valid
+ * for one boot, because its removal is not synced. Returns false for none. */
+static bool name_pending(const struct hook_feed *f, const struct sub_event *e,
+			 char name[STATE_NAME_MAX])
+{
+	if (e->batch == NULL || f->boot_id.len < 8)
+		return false;
+	(void)snprintf(name, STATE_NAME_MAX, "hooks.pending-%.8s-%.32s",
+		       f->boot_id.data,
+		       hash_text(batch_id(e->batch, e->range.first)).s);
+	return true;
+}
+
 static bool is_allowed(struct hook_feed *f, const struct sub_event *e)
 {
+	char name[STATE_NAME_MAX];
+
 	return e->batch == NULL || f->survivors == NULL ||
-	       survivors_allow(f->survivors, &e->range);
+	       survivors_allow(f->survivors, &e->range) ||
+	       (name_pending(f, e, name) &&
+		access(state_path(f->state, name), W_OK) == 0);
 }
 
 /* Reads the next event that needs a hook, and records the skipped ones. The
@@ -241,18 +264,29 @@ enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 	return result;
 }
 
-void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e)
+char *hooks_feed_commit(struct hook_feed *f, const struct sub_event *e)
 {
+	char name[STATE_NAME_MAX], *path = NULL;
+
 	mutex_lock(&f->mu);
+	if (name_pending(f, e, name))
+		path = strdup(state_path(f->state, name));
+	if (path != NULL)
+		(void)!state_append(f->state, name, "", 0);
 	checkpoint_add(&f->handled, &e->range);
 	checkpoint_sync(&f->handled);
 	mutex_unlock(&f->mu);
+	return path;
 }
 
 void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
 {
+	char name[STATE_NAME_MAX];
+
 	mutex_lock(&f->mu);
 	f->running--;
+	if (name_pending(f, e, name)) /* there may have been no process */
+		(void)unlink(state_path(f->state, name));
 	if (e->kind == SUB_MISSED) {
 		if ((uint64_t)e->period.to_ms > f->handled.until)
 			f->handled.until = (uint64_t)e->period.to_ms;
@@ -313,6 +347,7 @@ static enum err open_survivors(struct hook_feed *f)
 
 	if (!hooks_need_survivors(&f->me->config->hooks))
 		return ERR_OK;
+	(void)!files_read_path(BOOT_ID, STATE_NAME_MAX, &f->boot_id);
 	return survivors_open(&f->survivors, f->me->hub, &like, &f->was_handled,
 			      f->from_now);
 }
@@ -381,6 +416,7 @@ uint64_t hooks_feed_close(struct hook_feed *f)
 	checkpoint_close(&f->sorted);
 	survivors_close(f->survivors);
 	free_sets(f);
+	buf_free(&f->boot_id);
 	state_close(f->state);
 	mutex_destroy(&f->mu);
 	free(f);

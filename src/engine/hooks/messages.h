@@ -33,8 +33,10 @@ enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct member *me,
 void hooks_feed_connect(struct hook_feed *f);
 /* Takes the next message or loss. The caller releases its batch. */
 enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out);
-/* Records a message as handled before its hook runs, and waits for the disk. */
-void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e);
+/* Records a message as handled before its hook runs, and waits for the disk.
+ * Returns the allocated path of a file, or NULL. The hook's process must remove
+ * it: while it exists, the next daemon of this boot still runs the hook. */
+char *hooks_feed_commit(struct hook_feed *f, const struct sub_event *e);
 /* Records that the hook for this event has ended. sync: wait for the disk. */
 void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
 /* Frees it, and returns how many messages were still waiting. NULL is fine. */

@@ -21,6 +21,7 @@ struct spawn {
 	const void *input; /* its stdin, complete before it starts */
 	size_t input_bytes;
 	const int *input_fd; /* if set, this file is its stdin instead */
+	const char *removes; /* if set, the child removes this file first */
 	size_t output_max; /* more is read, and thrown away */
 	int64_t timeout_ms;
 	int stop_fd; /* readable, and left so: end it now */

@@ -3,6 +3,7 @@
 import time
 
 import pytest
+from fixtures import preloaded
 from hook_helpers import expect, expect_replay, handle, keeper, publisher, saved, start, stop
 from net import PEER, SLOW, wait_until
 from timers import SlowClock
@@ -144,6 +145,28 @@ def test_a_hook_that_takes_its_daemon_down_does_not_run_again(net, killed):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("rebooted", [False, True])
+def test_a_hook_that_was_recorded_but_not_started_runs_in_the_same_boot(net, rebooted):
+    net.start_seeds(1)
+    state, other = net.directory / "state", keeper(net)
+    peer = start(net, env={**preloaded("disk_shim", net.directory),
+                           "DISK_SHIM_FILE": "hooks.handled"})
+    saved(net, other)
+    (net.directory / "disk.slow").write_bytes(bytes(600_000))
+    publisher(net, other)("order")
+    wait_until(lambda: ":" in (state / "hooks.handled").read_text())
+    peer.kill()
+    expect(net, "")
+    if rebooted:
+        [path] = state.glob("hooks.pending-*")
+        with open("/proc/sys/kernel/random/boot_id") as boot:
+            path.rename(state / path.name.replace(boot.read(8), "0" * 8))
+    stop(other)
+    other = keeper(net)
+    expect_replay(net, start(net), other, "" if rebooted else "order")
+    assert len(list(state.glob("hooks.pending-*"))) == rebooted
+
+
 def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
     net.start_seeds(1, gossip__hole_wait="100ms", gossip__lost_after="200ms",
                     gossip__ask_after="30ms", gossip__ask_max="100ms")
