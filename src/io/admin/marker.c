@@ -251,8 +251,6 @@ struct reserved marker_check(const struct profile *o, const struct config *c)
 			read_file(dirfd(dir), e->d_name, &k.markers);
 	closedir(dir);
 	r.marked = k.markers.len > 0;
-	buf_str(new_line(&k), "peer.state_dir=");
-	r.durable = r.marked && has_line(&k);
 	if (r.marked && o->config_path != NULL) {
 		add_path(new_line(&k), "file", o->config_path);
 		k.same_file = has_line(&k);
@@ -261,6 +259,10 @@ struct reserved marker_check(const struct profile *o, const struct config *c)
 		if (describes_member(setting))
 			check_setting(&k, setting,
 				      (enum source)o->sources[at - 1], &r);
+	/* With its own file and settings, it may be in another network. */
+	buf_str(new_line(&k), "peer.state_dir=");
+	r.durable = r.marked && has_line(&k) &&
+		    (k.same_file || *r.unshared == '\0');
 	buf_free(&k.markers);
 	buf_free(&k.line);
 	return r;

@@ -82,6 +82,9 @@ MARKER_TEST(only_a_daemon_with_a_state_dir_is_durable)
 	assert_false(check("config", NULL, NULL).durable);
 	assert_true(mark(NULL));
 	assert_true(check("config", NULL, NULL).durable);
+	assert_true(check("config", "peer.name=other", NULL).durable);
+	assert_true(check("copy", NULL, NULL).durable);
+	assert_false(check("copy", "peer.name=other", NULL).durable);
 }
 
 MARKER_TEST(own_option_is_never_reserved)
