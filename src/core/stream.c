@@ -30,6 +30,12 @@ struct outlook node_outlook(const struct node *n)
 		o.unacked = o.published - o.taken;
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		o.dialing |= n->m.overlay.dials[i].used;
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		const struct link_state *l = &n->n.links[i];
+
+		o.near_daemon |= l->up && (l->keeper_hops > 0 ||
+					   !(l->standby || l->transient));
+	}
 	o.informed = looked && o.linked && g->unnoted == 0;
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		o.informed &= !n->n.links[i].up || !g->links[i].telling;

@@ -55,6 +55,7 @@ struct outlook {
 	bool dialing;              /* a dial is pending */
 	/* With a journal these include earlier runs; without, the size is 0. */
 	uint64_t unacked, unacked_bytes;
+	bool near_daemon; /* a neighbor is one, or forwards to one */
 	bool told;     /* one neighbor has announced its whole store, */
 	bool informed; /* all have, */
 	bool current;  /* and all of that has arrived */
