@@ -179,6 +179,7 @@ int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms)
 	end_ms = e->role_ms + role_grace_ms(e->o.profile->wait_ms);
 	if (clock_ms() < MIN(end_ms, limit_ms))
 		return MIN(end_ms, limit_ms);
+	e->gave_up = true;
 	e->me->awaits_daemon = false;
 	if (endpoint_hold(e) != NULL)
 		(void)hub_ask_taken(e->me->hub);
@@ -229,6 +230,24 @@ static enum err wait_all(struct endpoint *e, struct patience w)
 	return err == ERR_OK ? wait_confirmed(e, &r, count, w) : err;
 }
 
+/* Warns once if only readers can have acknowledged in place of a daemon. */
+static void warn_without_daemon(struct endpoint *e)
+{
+	struct member *me = endpoint_hold(e);
+	struct outlook o = { 0 };
+
+	if (me != NULL)
+		o = hub_outlook(me->hub);
+	endpoint_release(e);
+	if (o.taken > 0 && !o.near_daemon &&
+	    atomic_exchange(&e->gave_up, false))
+		log_warn(me->log, "daemon",
+			 "none answers, so the messages are only in a reader's "
+			 "memory; if this machine's daemon is retired, remove "
+			 "%s/daemon-* to avoid the wait",
+			 me->config->control.directory);
+}
+
 enum err endpoint_flush(struct endpoint *e, struct patience w)
 {
 	enum err err = wait_all(e, w);
@@ -237,6 +256,8 @@ enum err endpoint_flush(struct endpoint *e, struct patience w)
 	if (w.cancel != NULL && *w.cancel)
 		/* Return first, to keep ERR_RESET for the next flush. */
 		return ERR_STOPPED;
+	if (err == ERR_OK && e->gave_up)
+		warn_without_daemon(e);
 	if (err == ERR_OK &&
 	    atomic_exchange(&e->reported, abandoned) < abandoned)
 		return ERR_RESET;

@@ -26,6 +26,7 @@ struct endpoint {
 	_Atomic int64_t role_ms;   /* since when it has that role */
 	_Atomic uint64_t reported; /* abandoned messages already reported */
 	atomic_bool stopped;
+	atomic_bool gave_up; /* on a daemon, and has not warned of it */
 	/* Published directly since the last complete acknowledgement: */
 	_Atomic uint64_t ahead_messages, ahead_bytes;
 	_Atomic int64_t ask_ms;

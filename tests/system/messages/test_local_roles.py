@@ -169,7 +169,8 @@ def test_a_sender_gives_its_daemon_time_to_restart(net, kind, returns):
     local.daemon().ends()
     reader = local.pipeline("--receive")
     wait = (60 if returns else 4) * SLOW
-    code = f"import seedpeer; p = seedpeer.Peer(); p.send('order'); p.flush({wait}); p.close()"
+    code = ("import logging, seedpeer; p = seedpeer.Peer(logger=logging.getLogger()); "
+            f"p.send('order'); p.flush({wait}); p.close()")
     argv = {"pipeline": [PEER, "--send", "--wait", str(wait), "order"],
             "library": [sys.executable, "-c", code]}[kind]
     sender = local.start(argv, kind, env={"PYTHONPATH": str(BIN / "lib")})
@@ -179,6 +180,27 @@ def test_a_sender_gives_its_daemon_time_to_restart(net, kind, returns):
         local.daemon()
     assert sender.wait() == 0
     assert not returns or local.status()["store_messages"] == 1
+    assert sender.err().count("only in a reader's memory") == (not returns)
+
+
+@pytest.mark.parametrize("reason", ["signal", "other network"])
+def test_a_sender_awaits_no_daemon(net, reason):
+    net.set_key(KEY)
+    net.start_seeds(1)
+    local = LocalHost(net, free_address(net))
+    local.configure(IDENTITY)
+    if reason == "signal":
+        local.daemon().ends()
+    else:
+        local.daemon(settings=local.key_file("other", OTHER_KEY))
+    reader = local.pipeline("--receive")
+    sender = local.pipeline("--send", "--wait", "600", "order")
+    wait_until(reader.lines)
+    if reason == "signal":
+        assert sender.ends() == 0
+    else:
+        assert sender.wait() == 0
+        assert "reader's memory" not in sender.err()
 
 
 def test_a_member_moves_to_a_daemon_that_skips_its_history(local, far):

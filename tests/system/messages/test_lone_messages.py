@@ -100,6 +100,19 @@ def test_a_hook_waits_until_a_crash_cannot_lose_its_message(net, keeper):
     scene.revive_neighbor()
 
 
+@uses_library
+def test_a_hook_runs_if_neither_disk_nor_neighbor_can_take_its_message(net):
+    ran = net.directory / "ran"
+    scene = Scene(net, hooks__message=f"touch {ran}", hooks__message_topic="command")
+    scene.other.process.send_signal(signal.SIGSTOP)
+    with scene.host.disk("errno", errno.EIO):
+        scene.defer(topic="command")
+        holds(lambda: not ran.exists(), 0.2)
+        scene.other.process.kill()
+        wait_until(ran.exists)
+    scene.revive_neighbor()
+
+
 def restart_without_the_copy(net):
     """The publisher is frozen, so the test can break the disk before the copy arrives."""
     scene = Scene(net)
