@@ -163,6 +163,7 @@ $(BUILD)/unit/engine/test_deferral: SCARCE += -Wl,--wrap=publisher_send_for
 $(BUILD)/unit/deploy/test_deploy_respond: SCARCE += -Wl,--wrap=clock_ms
 $(BUILD)/unit/deploy/test_deploy_respond: $(addprefix $(BUILD)/deploy/,root/respond.o root/child.o channel.o)
 $(BUILD)/unit/deploy/test_deploy_channel: $(BUILD)/deploy/channel.o
+$(BUILD)/unit/deploy/test_deploy_progress: $(addprefix $(BUILD)/deploy/client/,progress.o network.o)
 $(BUILD)/unit/io/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/core/network/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
 $(BUILD)/unit/io/test_log $(BUILD)/unit/engine/test_journal: SCARCE += -Wl,--wrap=clock_ms

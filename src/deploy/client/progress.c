@@ -26,11 +26,11 @@ bool progress_is_current(const struct listing *l, const struct machine *m)
 	return run != NULL && strcmp(run + 1, m->since) == 0;
 }
 
-bool progress_read(const struct listing *l, struct machine *m,
+void progress_read(const struct listing *l, struct machine *m,
 		   const struct release *r)
 {
 	const char *text = find(l, m);
-	uint64_t bytes, before = m->fetched;
+	uint64_t bytes;
 
 	/* An agent that has stopped begins nothing. */
 	if (!m->passed_over &&
@@ -39,10 +39,19 @@ bool progress_read(const struct listing *l, struct machine *m,
 	if (text == NULL || !text_skip(&text, key_of_release("", r).text) ||
 	    !text_skip(&text, " ") ||
 	    !text_number(&text, r->content.size, &bytes))
-		return false;
+		return;
 	m->begun |= bytes == r->content.size;
-	m->fetched = MAX(before, bytes);
-	return bytes > before;
+	m->fetched = MAX(m->fetched, bytes);
+}
+
+bool progress_has_advanced(const struct listing *l, struct machine *m,
+			   const struct release *r)
+{
+	uint64_t before = m->counted;
+
+	progress_read(l, m, r);
+	m->counted = m->fetched;
+	return m->counted > before;
 }
 
 void progress_show(const char *line)

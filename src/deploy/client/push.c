@@ -160,8 +160,8 @@ static bool watch(struct push *p, int64_t deadline_ms)
 		p->unusable = !network_list(f->peer, p->patterns, &f->values);
 	}
 	for (size_t i = 0; i < f->count; i++)
-		advanced |=
-			progress_read(&f->values, &f->machines[i], p->release);
+		advanced |= progress_has_advanced(&f->values, &f->machines[i],
+						  p->release);
 	return advanced;
 }
 

@@ -41,6 +41,7 @@ struct machine {
 	struct result result; /* for the target at hand */
 	uint64_t refusals;    /* of its key by seeds; only for "self" */
 	uint64_t fetched;     /* bytes of the pushed content */
+	uint64_t counted;     /* of those, the ones that have extended --wait */
 	bool announces;       /* its agent says when it begins a trial */
 	bool begun;           /* it has said so */
 	bool passed_over;     /* it was silent, and the trial has moved on */

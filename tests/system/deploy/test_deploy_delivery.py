@@ -83,8 +83,7 @@ def test_a_slow_download_extends_the_wait_and_outlives_a_push(net):
         finally:
             signal_family(fleet.hosts[1].agent.pid, signal.SIGCONT)
         run("ip link set lo mtu 1500".split())
-        # A short queue drops packets, and TCP's backoff can then outlast --wait.
-        run("tc qdisc add dev lo root tbf rate 2mbit burst 3000 limit 250000".split())
+        run("tc qdisc add dev lo root tbf rate 2mbit burst 3000 limit 16000".split())
         assert [text[:7] for text in fleet.first.stored("release").values()] == ["trial \n"]
         assert fleet.first.stored("content")
         fleet.push(target, source, "--machine=b", "--wait", 12 * SLOW).expect("0 applied")
