@@ -12,9 +12,9 @@
 #                 gets the right files. Every other run begins with that.
 #
 # clang-tidy is slow, so it checks the files that have changed since the latest
-# release, and those that include one, directly or not. The latter get the same
-# checks, but the analyzer follows fewer paths. It checks all files in full if that
-# commit is missing, or if its rules differ (see have_rules_changed).
+# release, and those that include one, directly or not. In the latter, and in tests,
+# the analyzer follows fewer paths. It checks all files in full if that commit is
+# missing, or if its rules differ (see have_rules_changed).
 #
 # Files count that git tracks or would add. Those in scripts/lint-exempt.txt do
 # not: they existed in that release. A file that is moved or split from one of
@@ -25,7 +25,7 @@ set -euo pipefail
 
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there
-INCLUDER_NODES=10000 # per function, in a seventh of the time of the default 225000
+SHALLOW_NODES=10000 # per function, in a seventh of the time of the default 225000
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # a tenth faster
 FAULTY_C='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n' # for the self-test
 
@@ -138,19 +138,20 @@ affected() {
 		}' "$work/changed" -
 }
 
-# c_files [--all]: prints the files for clang-tidy. Those that only include a changed
-# file are also listed in $work/includers.
+# c_files [--all]: prints the files for clang-tidy. Those that get fewer paths are
+# also listed in $work/shallow.
 c_files() {
 	local release
 	release=$(scripts/released.sh --latest)
 	sed -n 's/^c //p' "$work/files" >"$work/all_c"
-	: >"$work/includers"
+	: >"$work/shallow"
 	if [ $# = 0 ] && git cat-file -e "$release^{commit}" 2>/dev/null; then
 		git diff --name-only --no-renames "$release" -- >"$work/changed"
 		git ls-files -o --exclude-standard >>"$work/changed"
 		if ! have_rules_changed "$release"; then
 			affected >"$work/affected"
-			grep -vxFf "$work/changed" "$work/affected" >"$work/includers" || [ $? = 1 ]
+			grep -vxFf "$work/changed" "$work/affected" >"$work/shallow" || [ $? = 1 ]
+			sed -n '/^tests\//p' "$work/changed" >>"$work/shallow"
 			grep -xFf "$work/affected" "$work/all_c" || [ $? = 1 ]
 			return
 		fi
@@ -215,9 +216,9 @@ start_all() {
 	mapfile -t python < <(sed -n 's/^python //p' "$work/files")
 	mapfile -t javascript < <(sed -n 's/^javascript //p' "$work/files")
 	mapfile -t source < <(sed -n 's/^python //p' "$work/files" | grep -v ^tests/)
-	start_clang_tidy < <(grep -vxFf "$work/includers" "$work/c_files")
-	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$INCLUDER_NODES \
-		< <(grep -xFf "$work/includers" "$work/c_files")
+	start_clang_tidy < <(grep -vxFf "$work/shallow" "$work/c_files")
+	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$SHALLOW_NODES \
+		< <(grep -xFf "$work/shallow" "$work/c_files")
 	[ ${#source[@]} = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
 		--follow-imports=skip --cache-dir=/dev/null "${source[@]}"
 	while read -r file; do
@@ -320,7 +321,7 @@ test_selection() {
 	selects new.c 'touch new.c ignored.c'
 	selects '' 'echo >>old.c'
 	selects "$includers" 'echo >>src/b.h'
-	! grep -qx src/b.h "$work/includers" || die 'self-test: a changed file is not analyzed in full'
+	! grep -qx src/b.h "$work/shallow" || die 'self-test: a changed file is not analyzed in full'
 	selects "$includers" 'echo >>old.h'
 	selects "$includers" 'echo >>src/rows.def'
 	selects "$includers" 'git mv src/rows.def src/moved.def'
