@@ -579,6 +579,7 @@ void hook_queue_begin(struct hook_queue *q, int64_t now_ms, struct buf *records)
 		begin_task(q, first, records);
 	for (int i = TASKS_URGENT; q->batch && i <= TASKS_FAILED; i++)
 		while (q->lists[i] != NULL)
+			/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): unlinked */
 			begin_task(q, q->lists[i], records);
 }
 

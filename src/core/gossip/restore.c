@@ -168,6 +168,6 @@ void restore_step(struct step *s, const struct ev_restore *ev)
 	else if (!restore_batch(s, ev))
 		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
 				 UNSAVED_URGENT);
-	if (ev->copy)
+	if (ev->copy && ev->batch != NULL)
 		send_copy(s, &ev->batch->v.batch->run);
 }

@@ -13,9 +13,9 @@ TEST(progress_counts_once_even_if_a_census_reads_it_first)
 
 	assert_true(progress_has_advanced(&l, &m, &r));
 	assert_false(progress_has_advanced(&l, &m, &r));
-	value = progress_format(&m, &r, 200);
+	strcpy(value.text, progress_format(&m, &r, 200).text);
 	progress_read(&l, &m, &r);
 	assert_true(progress_has_advanced(&l, &m, &r));
-	value = progress_format(&m, &r, 150);
+	strcpy(value.text, progress_format(&m, &r, 150).text);
 	assert_false(progress_has_advanced(&l, &m, &r));
 }
