@@ -33,7 +33,9 @@ def test_a_rolling_restart_keeps_members_and_causes_no_events(net):
         seed.kill()
         start_complete(net, number)
     assert len(before) == 2 and listed(net) == before
-    assert net.run(*command(net)).stderr == b""
+    # The command warns of a seed that answers 100 ms after the majority.
+    assert all(line.endswith(b"gives no list: timed out")
+               for line in net.run(*command(net)).stderr.splitlines())
     last = net.peer()
     assert changes(follower, 1) == [("listed", last.address, "")]
     assert net.send([b"hello"]).returncode == 0
