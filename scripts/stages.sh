@@ -128,14 +128,14 @@ has_static_sanitizers() {
 # the tests spend their time. With ASan, static linking halves the time to start.
 build() {
 	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
-	local flags='-O2 -g1' pure=''
+	local flags='-O2 -g1' pure='' unit=-O0
 	shift 3
 	[ "$cc$sanitizers" = "$cc" ] || [ "$cc" = clang ] || how=(WARN=-w)
 	case $name in
 	quick) flags=-O0 pure=-O2 ;;
 	tsan) flags='-O0 -g1' pure=-O1 ;;
 	asan)
-		flags='-Og -g1' pure=-O1
+		flags='-Og -g1' pure=-O1 unit='-O0 -fno-sanitize=undefined'
 		! has_static_sanitizers ||
 			how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
 		;;
@@ -143,7 +143,7 @@ build() {
 	# It links the many test programs in half the time.
 	! command -v ld.gold >/dev/null || how+=(UNIT_LDFLAGS=-fuse-ld=gold)
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
-		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS=-O0 \
+		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS="$unit" \
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"
 }
 

@@ -105,7 +105,7 @@ queue_background() {
 	background 'build with gcc (asan)' \
 		build asan gcc address,undefined all unit replays
 	background 'build with clang (tsan)' build tsan clang thread \
-		all library-tests "${threaded[@]/gcc/tsan}"
+		build/tsan/bin/{seed,peer} library library-tests "${threaded[@]/gcc/tsan}"
 	background 'linters' scripts/lint.sh
 	background 'simulated networks' simulated gcc --fixed
 	background 'simulated values' simulated gcc --values --fixed
@@ -151,6 +151,9 @@ sanitizers() {
 
 	await 'build with clang (tsan)'
 	stage 'unit tests (tsan)' unit tsan "${threaded[@]}"
+	# deploy starts no threads of its own, and the library has its own tests.
+	cp --remove-destination -p build/gcc/bin/deploy build/tsan/bin
+	touch -d @0 build/tsan/bin/deploy # a later make replaces it
 	sanitized tsan
 }
 

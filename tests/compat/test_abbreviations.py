@@ -40,8 +40,7 @@ def test_every_abbreviation_means_the_same(net, releases, program):
     net.set_up(1)
     options = dict(OPTION.findall(releases.run(OLD, program, "--help").stdout.decode()))
     old, new = (Program(releases, version, program, options) for version in (OLD, NEW))
-    accepted = {name[:n]: name for name in options for n in range(1, len(name))
-                if old.means(name[:n], name)}
-    print(f"{program}: {len(accepted)} abbreviations of {len(options)} options")
-    assert len(accepted) > 2 * len(options)
-    assert {prefix: name for prefix, name in accepted.items() if not new.means(prefix, name)} == {}
+    prefixes = [(name[:n], name) for name in options for n in range(1, len(name))]
+    refused = [pair for pair in prefixes if not new.means(*pair)]
+    assert len(prefixes) - len(refused) > 2 * len(options) and old.means("vers", "version")
+    assert [pair for pair in refused if old.means(*pair)] == []

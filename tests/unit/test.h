@@ -16,6 +16,13 @@
 
 #define COUNT_OF(array) (sizeof(array) / sizeof(array)[0])
 
+/* A number of random cases. With ASan, which is slow, a quarter of them. */
+#ifdef __SANITIZE_ADDRESS__
+#define SAMPLE(n) ((n) / 4)
+#else
+#define SAMPLE(n) (n)
+#endif
+
 /* main.c has the list of tests. */
 void test_enter(struct CMUnitTest test);
 void test_group(CMFixtureFunction setup, CMFixtureFunction teardown);

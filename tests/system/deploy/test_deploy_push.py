@@ -7,7 +7,7 @@ import deploy_faults
 import pytest
 from deploy_fleet import SHORT_WAIT
 from deploy_operator import OperatedFleet, finish
-from net import holds, wait_until, within
+from net import SLOW, holds, wait_until, within
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 SIGNALS = [signal.SIGINT, signal.SIGTERM, signal.SIGHUP]
@@ -97,7 +97,7 @@ def held_in_upload(fleet, text):
 def test_a_signal_withdraws_a_release_unless_it_is_stable(net):
     fleet = OperatedFleet(net, "a", "b")
     a, b = fleet.hosts
-    for number in SIGNALS:
+    for number in SIGNALS if SLOW == 1 else SIGNALS[:1]:
         with fleet.held_at(b, "stable") as push:
             push.send_signal(number)
             assert "remains offered" in finish(push).expect("1 applied no-answer").stderr

@@ -354,6 +354,8 @@ static int compare(uint64_t seed, int rounds, void (*make)(struct maker *))
 
 TEST(agrees_with_cjson)
 {
-	assert_in_range(compare(23, 200000, make_body), 40000, 160000);
-	assert_in_range(compare(29, 100000, make_plain), 50000, 95000);
+	assert_in_range(compare(23, SAMPLE(200000), make_body), SAMPLE(40000),
+			SAMPLE(160000));
+	assert_in_range(compare(29, SAMPLE(100000), make_plain), SAMPLE(50000),
+			SAMPLE(95000));
 }

@@ -251,7 +251,7 @@ static void play_step(struct pair *p, bool signs)
  * those of single messages from several. */
 static void play_pair(const struct config_gossip *c, bool forged)
 {
-	for (uint64_t seed = 1; seed <= 10; seed++) {
+	for (uint64_t seed = 1; seed <= SAMPLE(10); seed++) {
 		struct pair p = { .whole.f = fixture_new(1),
 				  .single.f = fixture_new(1),
 				  .forged = forged };
