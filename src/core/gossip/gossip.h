@@ -176,6 +176,7 @@ struct outage {
 	uint64_t last_seq; /* the last one published while cut off */
 	int64_t contact_ms, cut_ms; /* the last request that did, or did not, arrive */
 	int64_t linked_ms;          /* when there last was a link outside */
+	int64_t distrust_ms;        /* `isolated` stays set until then */
 	int64_t progress_ms, look_ms;
 };
 

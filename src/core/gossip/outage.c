@@ -116,7 +116,8 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 			   s->n->config->seed_count &&
 		   (!relies_on_backbone(s) || outside_links(s) == 0)) {
 		o->state = OUTAGE_CUT_OFF;
-		o->isolated = !is_bridged(s);
+		/* A neighbor's report outlasts a brief return of the line. */
+		o->isolated = !is_bridged(s) || s->now < o->distrust_ms;
 		o->cut_ms = s->now - s->n->config->overlay.seed_timeout_ms;
 		s->g->custody.awaited = 0;
 		if (links_witnesses(s->n) != 0)
@@ -141,6 +142,8 @@ void outage_update(struct step *s)
 
 	if (!o->knows_direct && addr_is_relayed(&s->n->self.addr))
 		o->knows_direct = is_bridged(s);
+	if (o->state != OUTAGE_NONE && o->isolated && !is_bridged(s))
+		o->distrust_ms = s->now + MARGIN_MS;
 	if (o->state == OUTAGE_CUT_OFF && outside_links(s) != 0)
 		reconnect(s);
 	if (o->state == OUTAGE_ENDING && !has_backlog(s->g))

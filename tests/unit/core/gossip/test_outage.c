@@ -317,6 +317,9 @@ TEST(no_publisher_waits_if_the_backbone_is_reached_through_a_neighbor)
 	sell(f, STORE / 2 + 1);
 	hear_hops(f, 1); /* the line may just have returned */
 	assert_queued(f, STORE / 2 + 1);
+	seed_fails(f, 0, true); /* and have failed again */
+	assert_queued(f, STORE / 2 + 1);
+	f->now += 90000;
 	seed_fails(f, 0, true);
 	assert_queued(f, 0);
 	hear_hops(f, 0);
