@@ -101,6 +101,7 @@ def test_the_prompt_hints_only_on_a_terminal(net):
         assert host.succeeds("--to", command, "app/").stdout == b""
         terminal = Terminal(net, [*host.prefix, PEER, "--to", command, "app/"], command)
         terminal.wait("'app/>' selects", 30)
+        assert terminal.process.wait() == 0
         terminal.close()
 
 
