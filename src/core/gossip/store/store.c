@@ -507,7 +507,7 @@ static struct origin *oldest_unguarded(struct store *s,
 	return e->place < limit->place ? e->run : limit->run;
 }
 
-/* What is left of earlier floods goes before older messages of quiet runs. */
+/* Evicts the rest of earlier floods before older messages of quiet runs. */
 static struct origin *victim(struct store *s)
 {
 	const struct stored *e = store_first_to_go(s);
