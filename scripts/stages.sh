@@ -12,8 +12,7 @@ SLOW=5              # how much slower a sanitizer makes everything
 export PYTHONDONTWRITEBYTECODE=1
 # No program of ours exits with 99, so a sanitizer's report cannot pass for an
 # expected failure.
-export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:abort_on_error=0:exitcode=99
-export UBSAN_OPTIONS=print_stacktrace=1:exitcode=99
+export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:abort_on_error=0:handle_sigill=1:handle_sigtrap=1:exitcode=99
 export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:exitcode=99
 
 # --- starting and stopping
@@ -126,6 +125,8 @@ has_static_sanitizers() {
 # compile time: -g1 is enough for stack traces, and optimizing the unit tests
 # takes longer than running them. Three builds optimize only the pure modules, where
 # the tests spend their time. With ASan, static linking halves the time to start.
+# UBSan traps, and ASan prints the stack: UBSan's own messages need 5 MB of globals,
+# which ASan would register at each start and scan at each exit.
 build() {
 	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
 	local flags='-O2 -g1' pure='' unit=-O0
@@ -135,7 +136,8 @@ build() {
 	quick) flags=-O0 pure=-O2 ;;
 	tsan) flags='-O0 -g1' pure=-O1 ;;
 	asan)
-		flags='-Og -g1' pure=-O1 unit='-O0 -fno-sanitize=undefined'
+		flags='-Og -g1 -fsanitize-undefined-trap-on-error'
+		pure=-O1 unit='-O0 -fno-sanitize=undefined'
 		! has_static_sanitizers ||
 			how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
 		;;

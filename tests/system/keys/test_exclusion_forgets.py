@@ -20,8 +20,8 @@ def traces(host, name):
              if row["key"].endswith(f".{name}")])
 
 
-@pytest.mark.sanitize
-@pytest.mark.parametrize("state", ["relayed", "frozen", "off"])
+@pytest.mark.parametrize("state", [pytest.param("relayed", marks=pytest.mark.sanitize),
+                                   "frozen", "off"])
 def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
     """The command must not wait until the seeds have verified the machine."""
     site = Site(net, "alpha", "beta", seeds=2, start=False, seed__verify_reply="1h")

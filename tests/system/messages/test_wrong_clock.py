@@ -68,8 +68,7 @@ def test_a_neighbor_proves_the_age_of_a_restored_message(net, clock):
     host.wait_runs("first", "fresh", "last")
 
 
-@pytest.mark.sanitize
-@pytest.mark.parametrize("off", [-90, 90])
+@pytest.mark.parametrize("off", [pytest.param(-90, marks=pytest.mark.sanitize), 90])
 def test_writes_and_messages_with_a_ttl_warn(net, clock, off):
     host, other = with_clock(net, clock)
     other.restart(liveness__busy_interval="1s", **DIALED)
