@@ -7,13 +7,14 @@
 #   Python   flake8; mypy --strict, too, outside of tests/
 #   Markdown   mypy --strict on the Python blocks; those of a page form one program
 #   JavaScript   eslint with the rules in .eslintrc.json
-#   --all         clang-tidy also checks the files that have not changed
+#   --all         clang-tidy also checks the files that have not changed, and its
+#                 analyzer follows three times as many paths
 #   --self-test   only proves that each linter finds a fault, and that clang-tidy
 #                 gets the right files. Every other run begins with that.
 #
 # clang-tidy is slow, so it checks the files that have changed since the latest
 # release, and those that include one, directly or not. In the latter, and in tests,
-# the analyzer follows fewer paths. It checks all files in full if that commit is
+# the analyzer follows fewer paths. It checks all files if that commit is
 # missing, or if its rules differ (see have_rules_changed).
 #
 # Files count that git tracks or would add. Those in scripts/lint-exempt.txt do
@@ -25,7 +26,8 @@ set -euo pipefail
 
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there
-SHALLOW_NODES=10000 # per function, in a seventh of the time of the default 225000
+# The analyzer's budget for a function. Its time is nearly proportional to it.
+NODES=75000 FULL_NODES=225000 SHALLOW_NODES=10000
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # a tenth faster
 FAULTY_C='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n' # for the self-test
 
@@ -216,7 +218,8 @@ start_all() {
 	mapfile -t python < <(sed -n 's/^python //p' "$work/files")
 	mapfile -t javascript < <(sed -n 's/^javascript //p' "$work/files")
 	mapfile -t source < <(sed -n 's/^python //p' "$work/files" | grep -v ^tests/)
-	start_clang_tidy < <(grep -vxFf "$work/shallow" "$work/c_files")
+	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$NODES \
+		< <(grep -vxFf "$work/shallow" "$work/c_files")
 	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$SHALLOW_NODES \
 		< <(grep -xFf "$work/shallow" "$work/c_files")
 	[ ${#source[@]} = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
@@ -243,6 +246,7 @@ findings() {
 # lint [--all]: prints every finding in the tree of the current directory.
 lint() {
 	local said count broken=0
+	[ $# = 0 ] || local NODES=$FULL_NODES
 	rm -f "$work"/*
 	files >"$work/files"
 	compiler_flags Makefile >"$work/compiler_flags" || die 'make does not tell the flags'
