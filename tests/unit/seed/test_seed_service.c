@@ -679,6 +679,42 @@ SEED_TEST(a_report_by_the_checked_peer_counts_as_a_renewal)
 	EVENTUALLY(status("deaths_refuted") == 1);
 }
 
+static int64_t lease_end_ms(const struct peer *p)
+{
+	struct registry_entry e = { 0 };
+
+	mutex_lock(&seed->mu);
+	(void)!registry_get(seed->registry, &p->id.addr, clock_ms(), &e);
+	mutex_unlock(&seed->mu);
+	assert_true(e.verifying);
+	return e.expires_ms;
+}
+
+/* All reports come from 127.0.0.1. */
+SEED_TEST(a_report_renews_only_a_reporter_on_the_senders_host)
+{
+	config.seed.allow_foreign = true;
+	start_seed();
+	for (uint8_t host = 1; host <= 2; host++) {
+		struct message m = { .type = MSG_DEATH };
+		struct addr where = local_addr(ADDR_V4);
+		struct peer *p;
+		int64_t end_ms;
+
+		where.ip[3] = host;
+		p = peer_at(where);
+		assert_true(lists(p, 1000));
+		p->says = 0;
+		report(p);
+		end_ms = lease_end_ms(p);
+		usleep(2000); /* leases count in milliseconds */
+		m.death.id = seed->self;
+		m.death.reporter = p->id.addr;
+		ask(&m, MSG_DEATH_REPLY);
+		assert_int_equal(lease_end_ms(p) > end_ms, host == 1);
+	}
+}
+
 /* It was stopped: nobody had its time to answer. */
 SEED_TEST(a_seed_that_was_away_while_it_connected_accuses_nobody)
 {
