@@ -11,8 +11,9 @@ SLOW=5              # how much slower a sanitizer makes everything
 
 export PYTHONDONTWRITEBYTECODE=1
 # No program of ours exits with 99, so a sanitizer's report cannot pass for an
-# expected failure.
-export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:abort_on_error=0:handle_sigill=1:handle_sigtrap=1:exitcode=99
+# expected failure. The value 2 keeps cmocka from catching the traps of UBSan.
+export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:abort_on_error=0:handle_sigill=2:handle_sigtrap=2:exitcode=99
+export UBSAN_OPTIONS=print_stacktrace=1:exitcode=99 # with CFLAGS set, it does not trap
 export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:exitcode=99
 
 # --- starting and stopping
