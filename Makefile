@@ -160,8 +160,9 @@ $(BUILD)/unit/io/test_inbox: SCARCE += -Wl,--wrap=channel_open
 $(BUILD)/unit/peer/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_recount
 $(BUILD)/unit/engine/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wrap=talk_close,--wrap=dial_open
 $(BUILD)/unit/engine/test_deferral: SCARCE += -Wl,--wrap=publisher_send_for
-$(BUILD)/unit/deploy/test_deploy_respond: SCARCE += -Wl,--wrap=clock_ms
-$(BUILD)/unit/deploy/test_deploy_respond: $(addprefix $(BUILD)/deploy/,root/respond.o root/child.o channel.o)
+$(BUILD)/unit/deploy/test_deploy_respond $(BUILD)/unit/deploy/test_deploy_answers: SCARCE += -Wl,--wrap=clock_ms
+$(BUILD)/unit/deploy/test_deploy_respond: $(addprefix $(BUILD)/deploy/,root/respond.o root/examine.o root/mailbox.o root/child.o channel.o)
+$(BUILD)/unit/deploy/test_deploy_answers: $(addprefix $(BUILD)/deploy/client/,answers.o examination.o)
 $(BUILD)/unit/deploy/test_deploy_channel: $(BUILD)/deploy/channel.o
 $(BUILD)/unit/deploy/test_deploy_progress: $(addprefix $(BUILD)/deploy/client/,progress.o network.o)
 $(BUILD)/unit/io/test_clock: SCARCE += -Wl,--wrap=clock_gettime

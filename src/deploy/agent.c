@@ -1,10 +1,12 @@
-/* `deploy agent`: starts the keeper and the courier, and continues as the root
- * process. */
+/* `deploy agent`: starts the agent's other processes, and continues as the
+ * installer. */
 #include "deploy/channel.h"
 #include "deploy/client/courier.h"
+#include "deploy/client/messenger.h"
 #include "deploy/command.h"
 #include "deploy/root/child.h"
 #include "deploy/root/keeper.h"
+#include "deploy/root/respond.h"
 #include "deploy/root/run.h"
 #include "deploy/root/serve.h"
 #include "deploy/root/stand_in.h"
@@ -18,14 +20,43 @@
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define SYSTEM_STATE "/var/lib/seedpeer-deploy"
-#define FAREWELL_MS 5000 /* for the courier's last writes */
+#define FAREWELL_MS 5000 /* for the last writes of a process */
+
+struct child {
+	pid_t pid;
+	int channel; /* in each of the two processes, its own end */
+};
+
+/* Forks, and returns whether this is the child. An error ends the agent. */
+static bool is_child(struct child *c)
+{
+	int ends[2];
+
+	if (!channel_pair(SOCK_SEQPACKET, ends) || (c->pid = fork()) < 0) {
+		SAY("cannot start: %m");
+		exit(EXIT_FAILED);
+	}
+	c->channel = ends[c->pid == 0];
+	close(ends[c->pid != 0]);
+	return c->pid == 0;
+}
+
+/* Closes the channel, and kills the child unless it ends in time. */
+static void end_child(const struct child *c, int wait_ms)
+{
+	shutdown(c->channel, SHUT_WR);
+	poll(&(struct pollfd){ c->channel, 0, 0 }, 1, wait_ms);
+	kill(c->pid, SIGKILL);
+	waitpid(c->pid, NULL, 0);
+}
 
 /* Forks the keeper, and leaves the courier's end of its channel in *end. */
-static pid_t start_keeper(const char *config, const char *user, int *end)
+static pid_t start_keeper(const struct lifeline *l, int *end)
 {
 	int channel[2];
 	pid_t pid;
@@ -34,26 +65,61 @@ static pid_t start_keeper(const char *config, const char *user, int *end)
 		return -1;
 	close(channel[pid == 0]);
 	if (pid == 0) {
-		keeper_run(channel[0], config, user);
+		keeper_run(channel[0], l->config, l->user);
 		exit(EXIT_DONE);
 	}
 	*end = channel[1];
 	return pid;
 }
 
-static int start_courier(int channel, int keeper, const char *config,
-			 const char *user)
+static int run_courier(int channel, int keeper, const struct lifeline *l)
 {
-	if (!child_isolate(channel, keeper) || !child_become(user))
+	if (!child_isolate(channel, keeper) || !child_become(l->user))
 		return EXIT_WITH(EXIT_FAILED);
-	courier_run(STDIN_FILENO, keeper, config);
+	courier_run(STDIN_FILENO, keeper, l->config);
 	return EXIT_DONE;
 }
 
-static void end_child(pid_t pid)
+/* Starts the messenger once the installer has sent a byte. That has then locked
+ * the state, and restored the configuration. */
+static int run_responder(int installer, int stop_fd, const struct lifeline *l,
+			 const char *state)
 {
-	kill(pid, SIGKILL);
-	waitpid(pid, NULL, 0);
+	static struct responder r;
+	struct child messenger;
+
+	r = (struct responder){ l->config, state, .stop_fd = stop_fd };
+	if (!child_isolate(installer, stop_fd) ||
+	    recv(STDIN_FILENO, &(char){ 0 }, 1, 0) != 1)
+		return EXIT_FAILED;
+	if (is_child(&messenger)) {
+		if (!child_isolate(messenger.channel, -1) ||
+		    !child_become(l->user))
+			return EXIT_WITH(EXIT_FAILED);
+		messenger_run(STDIN_FILENO, l->config);
+		return EXIT_DONE;
+	}
+	umask(022);
+	if (chdir("/") == 0)
+		respond_run(&r, messenger.channel, STDIN_FILENO);
+	end_child(&messenger, FAREWELL_MS);
+	return EXIT_DONE;
+}
+
+/* Installs for the courier, or only recovers if that is -1. The responder ends
+ * first, so that the courier's farewell is the agent's last write. */
+static int run_installer(int courier, int stop_fd, const struct lifeline *l,
+			 const char *state)
+{
+	struct child responder;
+	int status = EXIT_DONE;
+
+	if (is_child(&responder))
+		exit(run_responder(responder.channel, stop_fd, l, state));
+	if (!serve_courier(courier, responder.channel, stop_fd, l, state))
+		status = EXIT_WITH(EXIT_FAILED);
+	end_child(&responder, 2 * FAREWELL_MS);
+	return status;
 }
 
 static int probe(const char *config, const char *user, bool indirect)
@@ -75,8 +141,8 @@ int command_agent(const struct arguments *a)
 	char config[PATH_MAX], state[PATH_MAX], program[PATH_MAX];
 	char here[PATH_MAX] = "/";
 	struct lifeline lifeline = { program, config, a->user, .folder = here };
-	int channel[2], to_keeper = -1, stop_fd, status = EXIT_DONE;
-	pid_t courier, keeper;
+	struct child courier, keeper = { .channel = -1 };
+	int to_keeper = -1, stop_fd, status;
 	sigset_t stop;
 
 	if (!trust_absolute(config, a->config, SYSTEM_CONFIG) ||
@@ -92,25 +158,19 @@ int command_agent(const struct arguments *a)
 	sigaddset(&stop, SIGTERM);
 	sigprocmask(SIG_BLOCK, &stop, NULL);
 	signal(SIGHUP, SIG_IGN);
+	stop_fd = signalfd(-1, &stop, SFD_CLOEXEC);
 	if (stand_in_is_running(&lifeline, state))
-		return serve_courier(-1, -1, &lifeline, state)
-			       ? EXIT_DONE
-			       : EXIT_WITH(EXIT_FAILED);
-	if ((keeper = start_keeper(config, a->user, &to_keeper)) < 0 ||
-	    (stop_fd = signalfd(-1, &stop, SFD_CLOEXEC)) < 0 ||
-	    !channel_pair(SOCK_SEQPACKET, channel) || (courier = fork()) < 0) {
+		return run_installer(-1, stop_fd, &lifeline, state);
+	if (stop_fd < 0 ||
+	    (keeper.pid = start_keeper(&lifeline, &to_keeper)) < 0) {
 		SAY("cannot start: %m");
 		return EXIT_FAILED;
 	}
-	close(channel[courier != 0]);
-	if (courier == 0)
-		return start_courier(channel[1], to_keeper, config, a->user);
+	if (is_child(&courier))
+		return run_courier(courier.channel, to_keeper, &lifeline);
 	close(to_keeper);
-	if (!serve_courier(channel[0], stop_fd, &lifeline, state))
-		status = EXIT_WITH(EXIT_FAILED);
-	shutdown(channel[0], SHUT_WR);
-	poll(&(struct pollfd){ channel[0], 0, 0 }, 1, FAREWELL_MS);
-	end_child(courier);
-	end_child(keeper);
+	status = run_installer(courier.channel, stop_fd, &lifeline, state);
+	end_child(&courier, FAREWELL_MS);
+	end_child(&keeper, 0);
 	return status;
 }

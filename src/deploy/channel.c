@@ -19,7 +19,7 @@ bool channel_pair(int type, int ends[2])
 	/* A packet must fit whole, whatever net.core.wmem_default is. */
 	for (int i = 0; type == SOCK_SEQPACKET && i < 2; i++)
 		setsockopt(ends[i], SOL_SOCKET, SO_SNDBUF,
-			   &(int){ 2 * sizeof(struct request) }, sizeof(int));
+			   &(int){ 2 * QUESTION_MAX }, sizeof(int));
 	setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
 	setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 	return true;
@@ -73,4 +73,15 @@ bool channel_receive(int channel, struct reply *reply, int *fd)
 	if (m.msg_controllen >= CMSG_LEN(sizeof *fd))
 		memcpy(fd, control.space + CMSG_LEN(0), sizeof *fd);
 	return true;
+}
+
+void channel_send_answer(int socket, enum verdict result, const char *body)
+{
+	struct buf answer = { 0 };
+
+	answer_begin(result, 0, 0, &answer);
+	buf_str(&answer, body);
+	send(socket, allocated((char *)buf_text(&answer)), answer.len,
+	     MSG_NOSIGNAL);
+	buf_free(&answer);
 }

@@ -1,5 +1,6 @@
 /* The packets between the processes of the agent. The courier sends the root
- * process a request, and reads replies up to REPLY_DONE. */
+ * process a request, and reads replies up to REPLY_DONE. The messenger sends
+ * the responder the text of a question, and reads one reply. */
 #ifndef DEPLOY_CHANNEL_H
 #define DEPLOY_CHANNEL_H
 
@@ -9,20 +10,21 @@
 
 #include <stdio.h>
 
-enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL, REQUEST_ANSWER };
+enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL };
 
 /* This and the content are all that the root process takes from the courier. */
 struct request {
 	uint8_t kind;
 	struct claims claims;
-	char text[QUESTION_MAX + 1]; /* a release, or a question */
+	char text[RELEASE_MAX + 1];
 };
 
 struct reply {
 	enum {
 		REPLY_TARGET,  /* an inspection has one for each target */
 		REPLY_CONTENT, /* with a socket for the content */
-		REPLY_DONE /* for a question, with a socket for its answer */
+		REPLY_DONE, /* for a question, with a socket for its answer */
+		REPLY_SHUTDOWN /* the responder's last packet, unasked */
 	} kind;
 	enum outcome outcome;
 	char name[TARGET_NAME_MAX + 1];
@@ -54,5 +56,7 @@ FILE *channel_reader(int *fd);
 /* Sends a reply, with a descriptor unless that is -1. */
 bool channel_reply(int channel, const struct reply *reply, int fd);
 bool channel_receive(int channel, struct reply *reply, int *fd);
+/* Sends the answer to a question, without a status. */
+void channel_send_answer(int socket, enum verdict result, const char *body);
 
 #endif

@@ -7,7 +7,7 @@
  *            keeper.c network keys, and respond.c runs commands and checks
  *   keys/    the commands that change the network key, which run as root
  *   client/  all that uses the daemon: the other commands, and the
- *            agent's courier
+ *            agent's courier (releases) and messenger (questions)
  */
 #include "base/crypto.h"
 #include "deploy/command.h"

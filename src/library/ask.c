@@ -45,6 +45,7 @@ static bool needs_daemon(const char *command)
 	return strcmp(command, "self") == 0 || strcmp(command, "reach") == 0 ||
 	       strcmp(command, "reach relay") == 0 ||
 	       strcmp(command, "members all") == 0 ||
+	       strstr(command, "faults") == command ||
 	       strstr(command, "forget-excluded ") == command;
 }
 

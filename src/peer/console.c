@@ -18,6 +18,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -325,6 +326,22 @@ static int show_failed_commands(void *ctx, const struct prompt_request *q,
 	return EXIT_DONE;
 }
 
+/* Serves `deploy check`. The copy of the settings outlasts a reload. */
+static int show_faults(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	const struct member *me = &((const struct peer *)ctx)->run.member;
+	const struct identity self = hub_self(me->hub);
+	struct config *c = malloc(sizeof *c);
+
+	if (c == NULL)
+		return prompt_fail(b, EXIT_FAILED, err_text(ERR_NOMEM));
+	*c = *me->config;
+	doctor_faults(c, &self.addr, is_same_word("seeds", q->text, q->bytes),
+		      b);
+	free(c);
+	return EXIT_DONE;
+}
+
 const struct prompt_command console_commands[] = {
 	{ "peers", "1, peers",
 	  "list the neighbors: address, direction, start, round-trip time",
@@ -368,6 +385,7 @@ const struct prompt_command console_commands[] = {
 	  prompt_reload },
 	{ "reach", NULL, NULL, reach_report },
 	{ "forget-excluded", NULL, NULL, retire },
+	{ "faults", NULL, NULL, show_faults },
 	{ "key-status", NULL, NULL, report_keys },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },

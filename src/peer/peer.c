@@ -142,7 +142,7 @@ static void tell_figures(void *ctx, struct figures *f)
 
 	if (p->run.member.values != NULL)
 		values_tell(p->run.member.values, f);
-	if (p->absence != NULL)
+	if (p->absence != NULL && !f->local)
 		absence_tell(p->absence, f);
 	hooks_tell(p->hooks, f);
 }

@@ -275,6 +275,15 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	return report_status(member, q, b);
 }
 
+void doctor_faults(const struct config *c, const struct addr *self,
+		   bool all_seeds, struct buf *out)
+{
+	(void)c;
+	(void)self;
+	(void)all_seeds;
+	buf_str(out, "{}\n");
+}
+
 void values_begin(struct value_call *c, struct values *v,
 		  const struct msg_value_request *q)
 {

@@ -15,7 +15,7 @@ from net import SLOW, wait_until
 # The machine and the role in step_shim.c. The operator works on a, so that daemon serves both
 # the command and an agent.
 VICTIMS = {"command": ("a", "command"), "own_daemon": ("a", "daemon"), "daemon": ("b", "daemon"),
-           "courier": ("b", "courier"), "root": ("b", "root"), "worker": ("b", "worker")}
+           **{role: ("b", role) for role in ("messenger", "responder", "worker")}}
 DID_NOT_RUN = {"refused", "no-answer", "absent", "no-agent", "unsupported", "duplicate"}
 LONG_WAIT = 60 * SLOW
 REPLAY_LANE = "replay.run0"
@@ -72,9 +72,10 @@ class Run:
 
 
 class Rehearsal:
-    def __init__(self, net, short_wait=2 * SLOW):
-        """short_wait: the --wait of the runs that may have to wait in vain."""
-        self.short_wait = short_wait
+    def __init__(self, net, short_wait=2 * SLOW, installing=False):
+        """short_wait: the --wait of the runs that may have to wait in vain. With `installing`,
+        each kill happens during an installation."""
+        self.short_wait, self.installing, self.push = short_wait, installing, None
         # A lane's lock is named after the machine, and tests that run at once share all locks.
         # With its own name, this one always gets the lane that a killed command has left.
         self.fleet = Fleet(net, f"a-{os.getpid()}", "b")
@@ -104,7 +105,25 @@ class Rehearsal:
 
     def start_agent(self, host):
         host.start_agent(env=self.env(host, "root"), expect=None)
-        host.helpers = family(host.agent.pid)[1:3]  # the keeper and the courier
+        host.helpers = family(host.agent.pid)[1:5]  # keeper, courier, responder and messenger
+
+    def begin_installation(self):
+        """Offers a release whose `reload` hangs on b until the agent there is to restart."""
+        host, hold = self.hosts["b"], self.fleet.work / "hold"
+        hold.write_text("")
+        target = self.fleet.target(
+            "app", timeout=3600, reload=f"echo held >>{hold}; while [ -s {hold} ]; do sleep 0.1; done")
+        argv = self.fleet.first.argv("push", target, self.fleet.source(str(len(self.runs))),
+                                     "--machine", host.name, "--sign", self.fleet.key)
+        self.push = self.fleet.net.start(argv, "push", expect=None)
+        wait_until(hold.read_text, 30, "the reload begins")
+
+    def end_installation(self, host):
+        if self.push:
+            (self.fleet.work / "hold").write_text("")
+            wait_until(lambda: host.record("app")["phase"] == "0", 30, "the release ends")
+            self.push.ends()
+            self.push = None
 
     def restart(self, host, role):
         """Does what systemd would. It leaves workers alone, as KillMode=process does."""
@@ -112,8 +131,9 @@ class Rehearsal:
             assert host.process.wait() == -9
             host.process.killed = True
             host.up()
-        elif role in ("courier", "root"):
-            assert host.agent.wait(30) == (-9 if role == "root" else 1)
+        elif role in ("messenger", "responder"):
+            self.end_installation(host)
+            assert host.agent.wait(30) == 1
             wait_until(lambda: all(map(has_ended, host.helpers)), 30, "the old agent ends")
             self.start_agent(host)
 
@@ -189,6 +209,8 @@ class Rehearsal:
         victim has made fewer calls."""
         self.label = f"{victim} after {call} {number}" + ", late restart" * late
         wait = wait or self.short_wait
+        if self.installing and not self.push:
+            self.begin_installation()
         run, last_call = self.run_with_kill(victim, call, number, wait, late)
         abandoned = run.status not in (0, 1)
         if abandoned:  # its question may remain, and the next run would overwrite it
@@ -221,6 +243,7 @@ class Rehearsal:
         progress = [run.progress() for run in self.runs]
         time.sleep(self.short_wait)
         assert [run.progress() for run in self.runs] == progress
+        self.end_installation(self.hosts["b"])
         for run in self.runs:
             run.verify()
         results = collections.Counter(

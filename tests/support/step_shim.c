@@ -4,7 +4,8 @@
  * the step while the process runs, and all of its threads count.
  *
  *   STEP_ROLE     "command", "daemon" or "root". The children of the root
- *                 process become "keeper", "courier" and then "worker".
+ *                 process become "keeper", "courier" and "responder", and
+ *                 those of the responder "messenger" and then "worker".
  *   STEP_FOLDER   contains these files:
  *     plan        a link to "ROLE CALL NUMBER"; the call "any" matches each.
  *                 Whoever deletes it decides whether the kill happens.
@@ -81,18 +82,21 @@ static void step(const char *call)
 
 pid_t fork(void)
 {
-	static const char *const children[] = { "keeper", "courier", "worker" };
+	static const char *const children[] = { "keeper", "courier",
+						"responder", "messenger",
+						"worker" };
 	static int forks;
-	int child = forks < 2 ? forks++ : 2;
+	int child = forks < 4 ? forks++ : 4;
 	pid_t pid = REAL(fork)();
 	char text[LINE_BYTES];
 
-	if (strcmp(role, "root") != 0 || pid < 0)
+	if ((strcmp(role, "root") != 0 && strcmp(role, "responder") != 0) ||
+	    pid < 0)
 		return pid;
 	if (pid == 0) {
 		role = children[child];
 		owner = getpid();
-	} else if (child == 2) {
+	} else if (child == 4) {
 		snprintf(text, sizeof text, "%d", (int)pid);
 		append(workers, text);
 	}
@@ -128,6 +132,7 @@ STEP(int, close, (int fd), fd)
 STEP(int, fsync, (int fd), fd)
 STEP(int, fdatasync, (int fd), fd)
 STEP(int, socketpair, (int d, int t, int p, int ends[2]), d, t, p, ends)
+STEP(int, accept4, (int fd, __SOCKADDR_ARG a, socklen_t *n, int f), fd, a, n, f)
 STEP(int, pipe2, (int ends[2], int f), ends, f)
 STEP(pid_t, setsid, (void), )
 STEP(pid_t, waitpid, (pid_t pid, int *status, int f), pid, status, f)

@@ -2,11 +2,12 @@
 
 #include "io/os/clock.h"
 
-#include <fcntl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #define RETRY_MS 250
+#define SLOW_HEALTH_MS 2000 /* then a provisional answer is published */
 
 /* The arguments of answers_work. */
 struct pass {
@@ -14,13 +15,16 @@ struct pass {
 	seedpeer *peer;
 	const struct listing *values;
 	const char *machine;
-	bool leaving;
-	int examination; /* the socket of one that began in this pass, or -1 */
 };
 
 static const char *find_question(const struct pass *p, const char *lane)
 {
 	return listing_find(p->values, key_of_question(lane).text);
+}
+
+static void work_at(const struct pass *p, int64_t due_ms)
+{
+	p->a->due_ms = MIN(p->a->due_ms, due_ms);
 }
 
 /* Reads the answer without taking it from its socket. Returns false while none
@@ -31,7 +35,7 @@ static bool peek(const struct pass *p, const struct pending *j, struct buf *out)
 	ssize_t n =
 		recv(j->socket, packet, sizeof packet, MSG_PEEK | MSG_DONTWAIT);
 
-	if (n < 0 && !p->leaving)
+	if (n < 0 && errno == EAGAIN && !p->a->shutdown)
 		return false;
 	if (n > 0 || j->kind == QUESTION_RUN)
 		buf_fmt(out, "%s ", j->id);
@@ -39,75 +43,126 @@ static bool peek(const struct pass *p, const struct pending *j, struct buf *out)
 		buf_add(out, packet, (size_t)n);
 	} else if (j->kind == QUESTION_RUN) {
 		answer_begin(VERDICT_UNKNOWN, 0, 0, out);
-		buf_str(out, n < 0 ? "the agent stopped while the command ran"
-				   : "the process that ran it was killed");
+		buf_str(out, p->a->shutdown
+				     ? "the agent stopped for a shutdown"
+				     : "the process that ran it was killed");
 	}
 	return true;
 }
 
-/* Publishes an answer that has arrived, and closes its socket. It keeps the
- * answer if that fails, because a command may restart the daemon. */
+/* Composes the answer to a check, and returns whether it is final. A
+ * provisional one names a slow `health`, so it serves a check that came later
+ * too. */
+static bool compose(const struct pass *p, struct pending *j, bool detailed,
+		    struct buf *out)
+{
+	const struct examination *e = &p->a->examination;
+	bool final = j->examined && examination_is_complete(e);
+
+	if (!final) {
+		if (!detailed || e->targets.len == 0 || e->socket < 0 ||
+		    j->shown_ms == e->since_ms)
+			return false;
+		if (clock_ms() < e->since_ms + SLOW_HEALTH_MS) {
+			work_at(p, e->since_ms + SLOW_HEALTH_MS);
+			return false;
+		}
+	}
+	buf_fmt(out, "%s ", j->id);
+	examination_answer(e, detailed, out);
+	return final;
+}
+
+/* Tells the worker that its answer is no longer needed. It would miss the byte
+ * if its packet were left unread. */
+static void release(struct pending *j)
+{
+	if (j->kind != QUESTION_CHECK) {
+		recv(j->socket, &(char){ 0 }, 1, MSG_DONTWAIT);
+		send(j->socket, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+		close(j->socket);
+	}
+	j->done = true;
+}
+
+/* Publishes an answer that has arrived. It keeps the answer if that fails,
+ * because a command may restart the daemon. */
 static bool settle(const struct pass *p, struct pending *j)
 {
 	const char *text = find_question(p, j->lane);
 	struct buf answer = { 0 };
+	bool ok = true, final = true;
 	struct question q;
-	bool ok = true;
 
 	if (text != NULL && question_parse(text, p->machine, &q) &&
-	    strcmp(q.id, j->id) == 0 && !peek(p, j, &answer))
-		return true;
+	    strcmp(q.id, j->id) == 0)
+		final = j->kind == QUESTION_CHECK
+				? compose(p, j, q.detailed, &answer)
+				: peek(p, j, &answer);
 	if (answer.len > 0)
 		ok = network_ok(seedpeer_put(
 			p->peer, key_of_answer(j->lane, p->machine).text,
 			answer.data, answer.len));
-	else if (text != NULL)
-		p->a->due_ms = clock_ms() + RETRY_MS;
+	else if (final && text != NULL)
+		work_at(p, clock_ms() + RETRY_MS);
+	if (ok && answer.len > 0)
+		j->shown_ms = p->a->examination.since_ms;
+	if (ok && final)
+		release(j);
 	buf_free(&answer);
-	if (ok) {
-		close(j->socket);
-		j->socket = -1;
-	}
 	return ok;
 }
 
-static bool is_open(const struct pass *p, const char *lane, const char *id)
+static bool is_open(const struct pass *p, const char *lane,
+		    const struct question *q)
 {
 	struct answer old;
 
 	for (struct pending *j = p->a->at; j < p->a->at + p->a->count; j++)
-		if (strcmp(j->lane, lane) == 0 && strcmp(j->id, id) == 0)
+		if (strcmp(j->lane, lane) == 0 && strcmp(j->id, q->id) == 0)
 			return false;
 	answer_parse(
 		listing_find(p->values, key_of_answer(lane, p->machine).text),
 		&old);
-	return strcmp(old.id, id) != 0;
+	return strcmp(old.id, q->id) != 0 ||
+	       answer_is_provisional(q->kind, &old);
 }
 
-/* Passes a question on, unless it has its answer. Checks share an examination
- * only if that began after they arrived. */
-static void pass_on(struct pass *p, const char *lane, const char *text)
+/* Passes a question on, unless it has its answer. A check waits for the next
+ * examination. */
+static void pass_on(const struct pass *p, const char *lane, const char *text)
 {
 	struct answers *a = p->a;
-	struct pending j = { .socket = -1 };
+	struct pending j = { 0 };
 	struct question q;
 
 	if (!FORMAT(j.lane, "%s", lane) ||
-	    !question_parse(text, p->machine, &q) || !is_open(p, lane, q.id))
+	    !question_parse(text, p->machine, &q) || !is_open(p, lane, &q))
 		return;
 	FORMAT(j.id, "%s", q.id);
 	j.kind = q.kind;
-	if (a->count < PENDING_MAX)
-		j.socket = q.kind == QUESTION_CHECK && p->examination >= 0
-				   ? fcntl(p->examination, F_DUPFD_CLOEXEC, 0)
-				   : a->ask(a->ctx, text);
-	if (j.socket < 0) {
-		a->due_ms = clock_ms() + RETRY_MS;
-		return;
-	}
-	if (q.kind == QUESTION_CHECK)
-		p->examination = j.socket;
-	a->at[a->count++] = j;
+	if (a->count == PENDING_MAX ||
+	    (q.kind != QUESTION_CHECK && (j.socket = a->ask(a->ctx, text)) < 0))
+		work_at(p, clock_ms() + RETRY_MS);
+	else
+		a->at[a->count++] = j;
+}
+
+/* Begins an examination for the waiting checks, unless one is running. */
+static void examine(const struct pass *p)
+{
+	struct answers *a = p->a;
+	struct examination *e = &a->examination;
+	const char *text = NULL;
+
+	for (struct pending *j = a->at; !e->running && j < a->at + a->count;
+	     j++)
+		if ((j->examined = j->kind == QUESTION_CHECK))
+			text = find_question(p, j->lane);
+	if (text != NULL)
+		e->running = (e->socket = a->ask(a->ctx, text)) >= 0;
+	if (text != NULL && !e->running)
+		work_at(p, clock_ms() + RETRY_MS);
 }
 
 /* Deletes the answer to a command whose question is gone. Answers to checks
@@ -126,9 +181,10 @@ bool answers_work(struct answers *a, seedpeer *peer,
 		  const struct listing *values, const char *machine,
 		  bool leaving)
 {
-	struct pass p = { a, peer, values, machine, leaving, -1 };
+	const struct pass p = { a, peer, values, machine };
+	struct examination *e = &a->examination;
+	bool ok = true, was_running = e->running;
 	size_t kept = 0;
-	bool ok = true;
 
 	a->due_ms = INT64_MAX;
 	for (size_t i = 0; i < values->count; i++) {
@@ -140,11 +196,33 @@ bool answers_work(struct answers *a, seedpeer *peer,
 		else if (text_skip(&lane, KEY_QUESTION) && !leaving)
 			pass_on(&p, lane, v->text);
 	}
+	examination_advance(e, peer);
 	for (struct pending *j = a->at; j < a->at + a->count; j++) {
 		ok = ok && settle(&p, j);
-		if (j->socket >= 0)
+		if (!j->done)
 			a->at[kept++] = *j;
 	}
 	a->count = kept;
+	if (ok && examination_is_complete(e))
+		examination_end(e);
+	if (was_running && e->task == NULL && e->faults == NULL)
+		work_at(&p, clock_ms() + RETRY_MS);
+	else if (ok && !leaving)
+		examine(&p);
 	return ok;
+}
+
+size_t answers_fds(const struct answers *a, int fds[ANSWERS_FDS_MAX])
+{
+	const struct examination *e = &a->examination;
+	size_t count = 0;
+
+	for (size_t i = 0; i < a->count; i++)
+		if (a->at[i].kind != QUESTION_CHECK)
+			fds[count++] = a->at[i].socket;
+	if (e->running)
+		fds[count++] = e->socket;
+	if (e->task != NULL)
+		fds[count++] = seedpeer_task_fd(e->task);
+	return count;
 }

@@ -91,7 +91,7 @@ size_t ask_compose(struct asking *k, enum question_kind kind,
 	for (size_t i = 0; i < k->fleet.count; i++) {
 		struct asked *m = &k->at[i];
 
-		if (m->result != VERDICT_OK)
+		if (m->result != VERDICT_OK || m->settled)
 			continue;
 		/* The ticket was issued before its answer arrived, so it ends
 		 * no later than the deadline. */
@@ -99,11 +99,15 @@ size_t ask_compose(struct asking *k, enum question_kind kind,
 		(void)!hash_parse(m->answer.body, strlen(m->answer.body),
 				  &q->ticket);
 		question_add(q, k->fleet.machines[i].about.name, &k->text);
-		free(m->text);
-		*m = (struct asked){ .awaited = true, .answer.body = "" };
+		if (kind != QUESTION_CHECK) {
+			free(m->text);
+			*m = (struct asked){ .answer.body = "" };
+		}
+		m->awaited = true;
 		count++;
 	}
-	buf_char(&k->text, '\n');
+	buf_str(&k->text,
+		kind == QUESTION_CHECK ? "\n" QUESTION_DETAILED : "\n");
 	k->sent = false;
 	return count;
 }
@@ -118,11 +122,12 @@ static void take_answer(struct asking *k, struct asked *m, const char *name)
 	if (!answer_parse(text, &answer) ||
 	    strcmp(answer.id, k->question.id) != 0)
 		return;
+	free(m->text);
 	m->text = allocated(strdup(text));
 	answer_parse(m->text, &m->answer);
 	m->result = asked_answered(k->question.kind, &m->answer);
 	m->answered_ms = clock_ms();
-	m->awaited = false;
+	m->awaited = answer_is_provisional(k->question.kind, &answer);
 }
 
 /* Takes the new answers, shows the progress, and returns how many are missing.
@@ -148,14 +153,15 @@ static size_t collect(struct asking *k, int64_t start_ms)
 	return missing;
 }
 
-/* Gives the machines that are still awaited their result. */
+/* Gives the machines that are still awaited their result. An earlier or
+ * provisional answer to a check stays. */
 static void give_up(struct asking *k)
 {
 	progress_show("");
 	if (k->unusable && k->sent)
 		SAY("%s", error_text());
 	for (struct asked *m = k->at; m < k->at + k->fleet.count; m++) {
-		if (!m->awaited)
+		if (!m->awaited || m->text != NULL)
 			continue;
 		m->result = asked_silent(k->question.kind, k->sent);
 		m->awaited = false;

@@ -10,6 +10,7 @@ struct asked {
 	enum verdict
 		result; /* while it is VERDICT_OK, the machine is asked on */
 	bool awaited;
+	bool settled;         /* it is left out of further questions */
 	char *text;           /* of its answer, or NULL */
 	struct answer answer; /* parsed */
 	int64_t answered_ms;
@@ -29,7 +30,7 @@ struct asking {
  * the `patterns`. Returns an exit status. */
 int ask_open(struct asking *k, const struct arguments *a, const char *kind,
 	     const char *patterns);
-/* Composes a question to the machines that are still VERDICT_OK, and returns
+/* Composes a question to the machines that are still asked on, and returns
  * their number. A command has their tickets, which expire at the deadline. */
 size_t ask_compose(struct asking *k, enum question_kind kind,
 		   int64_t deadline_ms);

@@ -9,38 +9,52 @@
 #define TIME_MAX_MS (INT64_C(1) << 47) /* still a year of four digits */
 
 struct problem {
-	const char *machine, *target; /* the latter may be empty, */
+	struct machine *machine;
+	char target[TARGET_NAME_MAX + 1]; /* it may be empty, */
+	char *error;                      /* and so may this */
 	enum verdict result;
-	const char *error; /* and so may this */
-	uint64_t seen_ms;
+	size_t echoes; /* further machines that see the same cause */
 };
 
-static void print(const struct fleet *f, struct problem p)
-{
-	const char *result = verdict_name(p.result);
-	struct buf line = { 0 }, out = { 0 };
+struct check {
+	struct asking k;
+	const struct arguments *a;
+	struct fleet before; /* only the releases, from before the question */
+	struct problem *problems;
+	size_t count;
+};
 
+static void print(const struct fleet *f, const struct problem *p,
+		  uint64_t seen_ms)
+{
+	const char *name = p->machine->about.name;
+	const char *result = verdict_name(p->result);
+	const char *target = p->result != VERDICT_WRONG ? p->target : "";
+	struct buf line = { 0 }, out = { 0 };
+	char error[sizeof p->machine->result.error];
+
+	FORMAT(error, p->echoes > 0 ? "%s (%zu machines see this)" : "%s",
+	       p->error, p->echoes + 1);
 	if (f->metrics) {
 		buf_fmt(&out,
 			PROBLEM_METRIC
 			"{machine=\"%s\",target=\"%s\",result=\"%s\"} 1",
-			p.machine, p.target, result);
+			name, target, result);
 	} else if (f->json) {
-		buf_fmt(&out, "{\"name\":\"%s\",\"result\":\"%s\",", p.machine,
+		buf_fmt(&out, "{\"name\":\"%s\",\"result\":\"%s\",", name,
 			result);
-		fleet_json_text(&out, "target", p.target);
-		fleet_json_text(&out, "error", p.error);
+		fleet_json_text(&out, "target", target);
+		fleet_json_text(&out, "error", error);
 		buf_fmt(&out,
-			p.seen_ms > 0 ? "\"seen_ms\":%" PRIu64 "}"
-				      : "\"seen_ms\":null}",
-			p.seen_ms);
+			seen_ms > 0 ? "\"seen_ms\":%" PRIu64 "}"
+				    : "\"seen_ms\":null}",
+			seen_ms);
 	} else {
-		buf_fmt(&line, "%-*s  %-11s  %s%s%s", f->name_width, p.machine,
-			result, p.target, *p.target != '\0' ? "  " : "",
-			p.error);
-		if (*p.target == '\0' && *p.error == '\0' && p.seen_ms > 0)
+		buf_fmt(&line, "%-*s  %-11s  %s%s%s", f->name_width, name,
+			result, target, *target != '\0' ? "  " : "", error);
+		if (*target == '\0' && *error == '\0' && seen_ms > 0)
 			buf_fmt(&line, "last answer %.16sZ",
-				clock_text((int64_t)p.seen_ms).s);
+				clock_text((int64_t)seen_ms).s);
 		while (line.len > 0 && line.data[line.len - 1] == ' ')
 			line.len--;
 		buf_visible(&out, line.data, line.len);
@@ -84,87 +98,233 @@ static bool is_wanted(const struct fleet *f, const char *target)
 	return false;
 }
 
-/* Prints where the machine's results differ from the stable releases, and
- * returns whether they do. Edits are left to the fresh examination. */
-static bool print_results(const struct fleet *f, const struct arguments *a,
-			  struct machine *m, struct problem p)
+/* Returns the earlier problem with the same shared cause, or NULL. The cause is
+ * the part of the error before its colon. */
+static struct problem *find_cause(const struct check *c, const char *target,
+				  const char *error)
 {
+	for (size_t i = 0; i < c->count; i++) {
+		struct problem *p = &c->problems[i];
+
+		if (strcmp(target, FINDING_SHARED) == 0 &&
+		    strcmp(p->target, target) == 0 &&
+		    strncmp(p->error, error, strcspn(error, ":") + 1) == 0)
+			return p;
+	}
+	return NULL;
+}
+
+static void add(struct check *c, struct machine *m, const char *target,
+		enum verdict result, const char *error)
+{
+	struct problem *p = find_cause(c, target, error);
+
+	if (p != NULL) {
+		p->echoes += p->machine != m;
+		return;
+	}
+	c->problems = allocated(
+		realloc(c->problems, (c->count + 1) * sizeof *c->problems));
+	p = &c->problems[c->count++];
+	*p = (struct problem){ m, "", allocated(strdup(error)),
+			       .result = result };
+	FORMAT(p->target, "%s", target);
+}
+
+/* Returns the serial that an answer says is being installed, or 0. NULL stands
+ * for any target. */
+static uint64_t find_installation(const char *body, const char *target)
+{
+	struct finding f;
+	uint64_t serial;
+
+	while (finding_parse(&body, &f))
+		if (f.result == VERDICT_INSTALLING &&
+		    (target == NULL || strcmp(f.target, target) == 0) &&
+		    text_number(&(const char *){ f.error }, UINT64_MAX,
+				&serial))
+			return serial;
+	return 0;
+}
+
+static struct rollout rollout_of(const struct check *c, const struct machine *m,
+				 const char *body, const char *target)
+{
+	const struct listing *values = &c->k.fleet.values;
+	struct rollout o = { .installing = find_installation(body, target) };
+	struct release r;
+	const char *trial;
+
+	o.was_behind = fleet_stable(&c->before, target, m, &r) &&
+		       verdict_of_status(m, &m->result, &r) == VERDICT_BEHIND;
+	for (size_t i = 0; i < values->count && !o.on_trial; i++) {
+		o.on_trial = listing_offer(&values->at[i], &r, &trial) &&
+			     trial != NULL && r.serial == m->result.serial &&
+			     strcmp(r.name, target) == 0;
+		o.trial_age_ms = clock_wall_ms() - values->at[i].written_ms;
+	}
+	return o;
+}
+
+/* Adds where the machine's results differ from the stable releases. Edits are
+ * left to the fresh examination. */
+static void add_results(struct check *c, struct machine *m, const char *body)
+{
+	const struct fleet *f = &c->k.fleet;
 	char target[TARGET_NAME_MAX + 1] = "";
-	bool found = false;
+	enum verdict v;
 
-	p.target = target;
-	p.error = m->result.error;
-	while (fleet_next_target(f, a, target)) {
+	while (fleet_next_target(f, c->a, target)) {
 		struct key had = key_of_had(target, m->about.name);
-		bool wanted = is_wanted(f, target);
+		struct rollout o;
 
-		if (!fleet_judge(f, target, m, &p.result)) {
-			p.result = VERDICT_UNSELECTED;
+		if (!fleet_judge(f, target, m, &v)) {
+			v = VERDICT_UNSELECTED;
 			*m->result.error = '\0';
 		}
-		if (asked_is_problem(p.result, &m->result, wanted,
-				     listing_find(&f->values, had.text))) {
-			print(f, p);
-			found = true;
-		}
+		if (!asked_is_problem(v, &m->result, is_wanted(f, target),
+				      listing_find(&f->values, had.text)))
+			continue;
+		o = rollout_of(c, m, body, target);
+		if (!asked_is_in_progress(v, &m->result, &o))
+			add(c, m, target, v, m->result.error);
 	}
-	return found;
 }
 
-/* Prints the problems of a machine, and returns whether it has any. */
-static bool print_problems(const struct asking *k, const struct arguments *a,
-			   size_t i, const struct listing *answers)
+/* Lists the problems anew, and settles each machine that has none to confirm.
+ */
+static void list_problems(struct check *c)
 {
-	const struct fleet *f = &k->fleet;
-	struct machine *m = &f->machines[i];
-	const char *body = k->at[i].answer.body;
-	struct problem p = { m->about.name, "", k->at[i].result, body,
-			     last_seen(answers, m->about.name) };
+	struct fleet *f = &c->k.fleet;
 	struct finding finding;
-	bool found;
 
-	if (p.result != VERDICT_OK) {
-		/* A series must be unique, also for a duplicate name. */
-		if (i == 0 || strcmp(m[-1].about.name, m->about.name) != 0)
-			print(f, p);
-		return true;
+	while (c->count > 0)
+		free(c->problems[--c->count].error);
+	for (size_t i = 0; i < f->count; i++) {
+		struct machine *m = &f->machines[i];
+		struct asked *asked = &c->k.at[i];
+		const char *body = asked->answer.body;
+		size_t first = c->count;
+
+		if (asked->result != VERDICT_OK) {
+			if (i == 0 ||
+			    strcmp(m[-1].about.name, m->about.name) != 0)
+				add(c, m, "", asked->result, body);
+			continue;
+		}
+		m->has_agent = asked->settled = true;
+		m->installing = find_installation(body, NULL) > 0;
+		add_results(c, m, body);
+		while (finding_parse(&body, &finding))
+			if (finding.result != VERDICT_INSTALLING)
+				add(c, m, finding.target, finding.result,
+				    finding.error);
+		for (size_t p = first; p < c->count; p++)
+			asked->settled &= !asked_needs_confirmation(
+				m, c->problems[p].result);
 	}
-	found = print_results(f, a, m, p) || *body != '\0';
-	while (finding_parse(&body, &finding))
-		print(f, (struct problem){ p.machine, finding.target,
-					   finding.result, finding.error,
-					   p.seen_ms });
-	return found;
 }
 
-int command_check(const struct arguments *a)
+/* Adds the seeds that this machine cannot reach, unless another has reported
+ * them. A seed may run without an agent; but if a machine was not examined, it
+ * may be that one's. */
+static void add_seeds(struct check *c, int64_t deadline_ms)
 {
-	static struct asking k;
-	struct fleet *f = &k.fleet;
+	struct fleet *f = &c->k.fleet;
+	struct machine *self = f->machines;
+	struct buf lines = { 0 };
+	struct finding finding;
+	char *json;
+
+	for (size_t i = 0; i < f->count; i++) {
+		if (c->k.at[i].result != VERDICT_OK)
+			return;
+		if (strcmp(f->machines[i].about.name, f->self) == 0)
+			self = &f->machines[i];
+	}
+	if (*c->a->machines.data != '\0' || *c->a->tags.data != '\0' ||
+	    !network_ask(f->peer, "faults seeds", clock_left(deadline_ms),
+			 &json))
+		return;
+	finding_format_faults(json, &lines);
+	for (const char *at = buf_said(&lines); finding_parse(&at, &finding);)
+		if (find_cause(c, finding.target, finding.error) == NULL)
+			add(c, self, finding.target, finding.result,
+			    finding.error);
+	buf_free(&lines);
+	free(json);
+}
+
+/* Prints the problems of a machine, and returns whether it is fine. A series of
+ * a metric must be unique. */
+static bool print_machine(const struct check *c, size_t i,
+			  const struct listing *answers)
+{
+	const struct fleet *f = &c->k.fleet;
+	const struct machine *m = &f->machines[i];
+	bool fine = c->k.at[i].result == VERDICT_OK, wrong = false;
+
+	for (size_t n = 0; n < c->count; n++) {
+		const struct problem *p = &c->problems[n];
+
+		if (p->machine != m ||
+		    (f->metrics && wrong && p->result == VERDICT_WRONG))
+			continue;
+		print(f, p, last_seen(answers, m->about.name));
+		wrong |= p->result == VERDICT_WRONG;
+		fine = false;
+	}
+	return fine;
+}
+
+/* Prints the problems, and returns the number of machines without one. */
+static size_t print_all(const struct check *c)
+{
+	const struct fleet *f = &c->k.fleet;
 	struct listing answers = { 0 };
 	struct key pattern;
 	size_t fine = 0;
-	int status = ask_open(&k, a, LANE_CHECK,
-			      " " KEY_RELEASE "> " KEY_RESULT "> " KEY_HAD ">");
 
-	if (status != EXIT_DONE)
-		return status;
-	f->ignores_edits = true;
-	ask_compose(&k, QUESTION_CHECK, 0);
-	ask_await(&k, clock_ms() + a->wait_ms, a->wait_ms);
 	FORMAT(pattern.text, KEY_ANSWER "%s.>", key_of_asker(f->self).text);
 	network_list(f->peer, pattern.text, &answers);
-	if (a->metrics)
+	if (f->metrics)
 		puts("# HELP " PROBLEM_METRIC " A problem of a machine\n"
 		     "# TYPE " PROBLEM_METRIC " gauge");
 	for (size_t i = 0; i < f->count; i++)
-		fine += !print_problems(&k, a, i, &answers);
-	if (a->metrics)
+		fine += print_machine(c, i, &answers);
+	if (f->metrics)
 		printf("# HELP " FINE_METRIC " Machines without a problem\n"
 		       "# TYPE " FINE_METRIC " gauge\n" FINE_METRIC " %zu\n",
 		       fine);
 	listing_free(&answers);
 	fflush(stdout);
+	for (size_t i = 0; i < f->count; i++)
+		if (f->machines[i].installing)
+			SAY("%s is installing a release",
+			    f->machines[i].about.name);
 	SAY("%zu of %zu machines are fine", fine, f->count);
-	return ask_close(&k, fine);
+	return fine;
+}
+
+int command_check(const struct arguments *a)
+{
+	static struct check c;
+	struct fleet *f = &c.k.fleet;
+	int status = ask_open(&c.k, a, LANE_CHECK,
+			      " " KEY_RELEASE "> " KEY_RESULT "> " KEY_HAD ">");
+	int64_t deadline_ms = clock_ms() + a->wait_ms;
+
+	if (status != EXIT_DONE)
+		return status;
+	c.a = a;
+	f->ignores_edits = true;
+	if (!network_list(f->peer, KEY_RELEASE ">", &c.before.values))
+		return EXIT_WITH(EXIT_UNREACHABLE);
+	for (int round = 0; round < 2; round++) {
+		if (ask_compose(&c.k, QUESTION_CHECK, 0) > 0)
+			ask_await(&c.k, deadline_ms, a->wait_ms);
+		list_problems(&c);
+	}
+	add_seeds(&c, deadline_ms);
+	return ask_close(&c.k, print_all(&c));
 }

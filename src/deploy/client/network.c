@@ -125,7 +125,8 @@ static void append(void *listing, const struct seedpeer_value *v)
 
 	l->at = allocated(realloc(l->at, (l->count + 1) * sizeof *l->at));
 	l->at[l->count++] = (struct listed){ allocated(strdup(v->key)),
-					     allocated(strdup(v->data)) };
+					     allocated(strdup(v->data)),
+					     (int64_t)v->version };
 }
 
 bool network_list(seedpeer *p, const char *patterns, struct listing *l)
@@ -191,20 +192,26 @@ static int compare_machines(const void *a, const void *b)
 		      ((const struct machine *)b)->about.name);
 }
 
-bool network_machines(seedpeer *p, const char *command, int timeout_ms,
-		      struct machine **machines, size_t *count)
+bool network_ask(seedpeer *p, const char *command, int timeout_ms, char **json)
 {
 	seedpeer_task *task;
-	char *json = NULL;
-	bool doubtful;
 
 	if (!network_ok(seedpeer_begin(p, SEEDPEER_ASK, command, -1, &task)))
 		return false;
 	poll(&(struct pollfd){ seedpeer_task_fd(task), POLLIN, 0 }, 1,
 	     timeout_ms);
-	if (!network_ok(seedpeer_finish(task, &json)))
-		return errno == EINPROGRESS &&
-		       FAIL("the daemon does not answer");
+	return network_ok(seedpeer_finish(task, json)) ||
+	       (errno == EINPROGRESS && FAIL("the daemon does not answer"));
+}
+
+bool network_machines(seedpeer *p, const char *command, int timeout_ms,
+		      struct machine **machines, size_t *count)
+{
+	char *json = NULL;
+	bool doubtful;
+
+	if (!network_ask(p, command, timeout_ms, &json))
+		return false;
 	*count = 0;
 	doubtful = answer_is(json, "incomplete", "true");
 	for (char *rest = json; rest != NULL;) {
@@ -231,7 +238,7 @@ uint64_t network_figure(seedpeer *p, const char *name)
 
 const char *listing_find(const struct listing *l, const char *key)
 {
-	const struct listed wanted = { (char *)key, NULL };
+	const struct listed wanted = { .key = (char *)key };
 	const struct listed *v = l->count > 0
 					 ? bsearch(&wanted, l->at, l->count,
 						   sizeof *v, compare_keys)

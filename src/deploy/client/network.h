@@ -37,6 +37,7 @@ struct patterns {
 struct listing {
 	struct listed {
 		char *key, *text;
+		int64_t written_ms; /* by the clock of its writer */
 	} * at;
 	size_t count;
 };
@@ -64,6 +65,8 @@ bool network_list(seedpeer *p, const char *patterns, struct listing *l);
 /* Waits for a followed value to change, and returns whether one has. A signal
  * also ends the wait. So does one of the `others`, which counts as a change. */
 bool network_wait(seedpeer *p, const int *others, size_t count, int timeout_ms);
+/* Calls seedpeer_ask with a time limit. */
+bool network_ask(seedpeer *p, const char *command, int timeout_ms, char **json);
 /* Asks for "self" or "members all", and returns the named members, sorted. The
  * caller frees them. */
 bool network_machines(seedpeer *p, const char *command, int timeout_ms,

@@ -6,11 +6,9 @@ enum verdict asked_before(const struct machine *m, const char *ready)
 		return VERDICT_DUPLICATE;
 	if (m->absent)
 		return VERDICT_ABSENT;
-	if (!m->has_agent)
-		return VERDICT_NO_AGENT;
-	return ready != NULL && strcmp(ready, m->since) == 0
-		       ? VERDICT_OK
-		       : VERDICT_UNSUPPORTED;
+	if (ready != NULL && strcmp(ready, m->since) == 0)
+		return VERDICT_OK;
+	return m->has_agent ? VERDICT_UNSUPPORTED : VERDICT_NO_AGENT;
 }
 
 enum verdict asked_answered(enum question_kind kind, const struct answer *a)
@@ -27,6 +25,7 @@ enum verdict asked_answered(enum question_kind kind, const struct answer *a)
 	if (kind == QUESTION_CHECK) {
 		while (finding_parse(&rest, &finding))
 			continue;
+		ok |= answer_is_provisional(kind, a) && rest != a->body;
 		return ok && *rest == '\0' ? VERDICT_OK : VERDICT_NO_ANSWER;
 	}
 	return ok || (a->result == VERDICT_FAILED && a->status != 0) ||
@@ -49,6 +48,24 @@ bool asked_is_problem(enum verdict v, const struct result *r, bool wanted,
 	if (v == VERDICT_UNSELECTED)
 		return wanted && !r->removed && (r->serial > 0 || had);
 	return v != VERDICT_APPLIED;
+}
+
+bool asked_is_in_progress(enum verdict v, const struct result *r,
+			  const struct rollout *o)
+{
+	if (o->installing > r->failed_serial)
+		return true;
+	if (v == VERDICT_BEHIND)
+		return !o->was_behind;
+	return (v == VERDICT_AHEAD || v == VERDICT_UNSELECTED) && o->on_trial &&
+	       o->trial_age_ms < TRIAL_STALL_MS &&
+	       o->trial_age_ms > -TRIAL_STALL_MS;
+}
+
+bool asked_needs_confirmation(const struct machine *m, enum verdict problem)
+{
+	return m->installing || problem == VERDICT_BEHIND ||
+	       problem == VERDICT_NO_ANSWER;
 }
 
 enum ending asked_ending(const struct asked_tally *t)

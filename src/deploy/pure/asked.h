@@ -8,7 +8,7 @@
 /* Returns why a machine cannot be asked, or VERDICT_OK. `ready` is the run of
  * the daemon for which its agent takes questions, or NULL. */
 enum verdict asked_before(const struct machine *m, const char *ready);
-/* Returns the result of an answer. Only one that is complete and consistent is
+/* Returns the result of an answer. Only one that is consistent is
  * VERDICT_OK, and only a refusal says that a command did not run. */
 enum verdict asked_answered(enum question_kind kind, const struct answer *a);
 /* Returns the result without an answer. `sent`: the question may have left. */
@@ -17,6 +17,24 @@ enum verdict asked_silent(enum question_kind kind, bool sent);
  * other tags have a stable release. `had`: an earlier disk had the target. */
 bool asked_is_problem(enum verdict v, const struct result *r, bool wanted,
 		      bool had);
+
+#define TRIAL_STALL_MS 3600000 /* then its push has probably been killed */
+
+/* What a push is doing to a target of a machine. */
+struct rollout {
+	uint64_t installing;  /* the serial that the agent is at, or 0 */
+	bool was_behind;      /* the stable release when the check began */
+	bool on_trial;        /* the installed release is offered as a trial */
+	int64_t trial_age_ms; /* since its latest wave began */
+};
+
+/* Decides whether a push that is in progress explains a problem. */
+bool asked_is_in_progress(enum verdict v, const struct result *r,
+			  const struct rollout *o);
+/* Decides whether an examined machine is asked once more before this problem is
+ * reported. An installation may be about to begin, or disturb another target.
+ */
+bool asked_needs_confirmation(const struct machine *m, enum verdict problem);
 
 enum ending { ENDING_SUCCESS, ENDING_FAILURE, ENDING_NO_DAEMON };
 

@@ -2,6 +2,7 @@
 
 #include "base/typed.h"
 #include "base/utf8.h"
+#include "wire/answer.h"
 
 #include <sys/param.h>
 
@@ -68,6 +69,8 @@ bool question_parse(const char *text, const char *machine, struct question *q)
 	    (at = strstr(at, line)) == NULL || at >= end)
 		return false;
 	q->script = end + 2;
+	q->detailed =
+		text_skip(&(const char *){ q->script }, QUESTION_DETAILED);
 	return q->kind != QUESTION_RUN || read_command(at + strlen(line), q);
 }
 
@@ -153,21 +156,55 @@ bool answer_parse(const char *text, struct answer *a)
 	return ok;
 }
 
+bool answer_is_provisional(enum question_kind kind, const struct answer *a)
+{
+	return kind == QUESTION_CHECK && a->result == VERDICT_TIMEOUT;
+}
+
 void finding_format(const char *target, enum verdict result, const char *error,
 		    struct buf *out)
 {
 	buf_fmt(out, "%s %s %s\n", target, verdict_name(result), error);
 }
 
+void finding_format_faults(const char *json, struct buf *out)
+{
+	char *copy = allocated(strdup(json)), *rest = copy;
+
+	for (const char *line; (line = strsep(&rest, "\n")) != NULL &&
+			       out->len + ERROR_MAX + ID_MAX < ANSWER_MAX;) {
+		struct answer_field about = answer_field(line, "about");
+		struct answer_field cure = answer_field(line, "cure");
+
+		error_set("%s: %s%s%s", about.s, answer_field(line, "text").s,
+			  cure.found ? "; " : "", cure.s);
+		if (about.found)
+			finding_format(answer_is(line, "shared", "true")
+					       ? FINDING_SHARED
+					       : FINDING_OWN,
+				       VERDICT_WRONG, error_text(), out);
+	}
+	free(copy);
+}
+
+static bool read_subject(const char **at, struct finding *f)
+{
+	if (text_skip(at, FINDING_OWN) || text_skip(at, FINDING_SHARED))
+		return FORMAT(f->target, "%c", (*at)[-1]) &&
+		       text_skip(at, " ") && read_result(at, &f->result) &&
+		       f->result == VERDICT_WRONG;
+	return target_name(at, f->target) && text_skip(at, " ") &&
+	       read_result(at, &f->result) &&
+	       (f->result == VERDICT_EDITED || f->result == VERDICT_REVOKED ||
+		f->result == VERDICT_UNHEALTHY ||
+		f->result == VERDICT_INSTALLING);
+}
+
 bool finding_parse(const char **text, struct finding *f)
 {
 	const char *at = *text, *end = strchr(at, '\n');
-	bool ok =
-		end != NULL && target_name(&at, f->target) &&
-		text_skip(&at, " ") && read_result(&at, &f->result) &&
-		(f->result == VERDICT_EDITED || f->result == VERDICT_REVOKED ||
-		 f->result == VERDICT_UNHEALTHY) &&
-		FORMAT(f->error, "%.*s", (int)(end - at), at);
+	bool ok = end != NULL && read_subject(&at, f) &&
+		  FORMAT(f->error, "%.*s", (int)(end - at), at);
 
 	if (ok)
 		*text = end + 1;

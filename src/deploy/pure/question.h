@@ -11,6 +11,11 @@
 #define ID_MAX 32
 #define ANSWER_MAX (OUTPUT_MAX + 2 * ERROR_MAX)
 #define RUN_NAMESPACE "seedpeer-run"
+#define QUESTION_DETAILED "detailed\n" /* the body of a check since 0.9.0 */
+/* These stand for the target in a finding about the machine. Several machines
+ * can see the cause of a shared one. */
+#define FINDING_OWN "."
+#define FINDING_SHARED "*"
 
 enum question_kind { QUESTION_CHECK, QUESTION_TICKET, QUESTION_RUN };
 
@@ -19,6 +24,8 @@ struct question {
 	enum question_kind kind;
 	char id[ID_MAX + 1];
 	uint64_t output_max;
+	bool detailed; /* the asker knows provisional answers and all findings
+			*/
 	/* Only for QUESTION_RUN: */
 	struct hash ticket;
 	uint64_t life_ms;               /* of the ticket, from its issue */
@@ -32,7 +39,8 @@ struct answer {
 	const char *body;       /* output, an error, a ticket or findings */
 };
 
-/* A problem that the examination of a target has found. */
+/* What an examination has found. With VERDICT_INSTALLING, the error is the
+ * serial of the release. */
 struct finding {
 	char target[TARGET_NAME_MAX + 1];
 	enum verdict result;
@@ -57,7 +65,12 @@ void answer_begin(enum verdict result, int status, uint64_t bytes,
 void answer_add_text(const char *bytes, size_t n, struct buf *out);
 /* Parses an answer. It zeroes *a if the text is NULL or malformed. */
 bool answer_parse(const char *text, struct answer *a);
+/* Returns whether a later answer will replace this one. */
+bool answer_is_provisional(enum question_kind kind, const struct answer *a);
 
+/* Appends a finding for each line of the daemon's `faults`, up to ANSWER_MAX.
+ */
+void finding_format_faults(const char *json, struct buf *out);
 void finding_format(const char *target, enum verdict result, const char *error,
 		    struct buf *out);
 /* Parses a line of findings, and advances *text if it is valid. */

@@ -5,12 +5,12 @@
 const char *verdict_name(enum verdict v)
 {
 	static const char *const names[VERDICTS] = {
-		"duplicate", "no-agent",   "failed",    "superseded",
-		"edited",    "unselected", "behind",    "ahead",
-		"applied",   "absent",     "no-answer", "skipped",
-		"same",      "differs",    "excluded",  "ok",
-		"timeout",   "unknown",    "refused",   "unsupported",
-		"unhealthy", "revoked"
+		"duplicate", "no-agent",   "failed",     "superseded",
+		"edited",    "unselected", "behind",     "ahead",
+		"applied",   "absent",     "no-answer",  "skipped",
+		"same",      "differs",    "excluded",   "ok",
+		"timeout",   "unknown",    "refused",    "unsupported",
+		"unhealthy", "revoked",    "installing", "wrong"
 	};
 
 	return names[v];
@@ -49,7 +49,8 @@ enum verdict verdict_of_status(const struct machine *m, const struct result *r,
 	if (!m->absent && !m->has_agent)
 		return VERDICT_NO_AGENT;
 	/* The machine may have been restored from a backup since that run. */
-	if (!m->absent && *r->run != '\0' && strcmp(r->run, m->since) != 0)
+	if (!m->absent && !m->installing && *r->run != '\0' &&
+	    strcmp(r->run, m->since) != 0)
 		return VERDICT_NO_ANSWER;
 	if (*r->error != '\0')
 		return VERDICT_FAILED;

@@ -27,6 +27,8 @@ enum verdict {
 	VERDICT_UNSUPPORTED,
 	VERDICT_UNHEALTHY,
 	VERDICT_REVOKED,
+	VERDICT_INSTALLING,
+	VERDICT_WRONG,
 	VERDICTS
 };
 
@@ -44,6 +46,7 @@ struct machine {
 	uint64_t counted;     /* of those, the ones that have extended --wait */
 	bool announces;       /* its agent says when it begins a trial */
 	bool begun;           /* it has said so */
+	bool installing;      /* so its agent cannot renew its results */
 	bool passed_over;     /* it was silent, and the trial has moved on */
 };
 

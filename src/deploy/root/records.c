@@ -1,6 +1,7 @@
 #include "deploy/root/records.h"
 
 #include "deploy/root/place.h"
+#include "io/os/files.h"
 
 #define SUFFIX ".state"
 
@@ -35,37 +36,43 @@ struct record *records_add(struct records *all, const char *name,
 static bool load(void *records, const struct tree_node *node)
 {
 	struct records *all = records;
-	char name[TARGET_NAME_MAX + 1];
+	char name[TARGET_NAME_MAX + 1], path[2 * PATH_MAX];
 	const char *rest = node->path;
 	struct buf text = { 0 };
 
 	if (!target_name(&rest, name) || strcmp(rest, SUFFIX) != 0)
 		return true;
+	FORMAT(path, "%s/%s", all->folder, node->path);
 	if (node->stat.st_uid != geteuid() || (node->stat.st_mode & 022) != 0 ||
-	    state_read(all->state, node->name, RECORD_MAX, &text) != ERR_OK)
+	    files_read_path(path, RECORD_MAX, &text) != ERR_OK)
 		buf_reset(&text);
 	records_add(all, name, buf_said(&text));
 	buf_free(&text);
 	return true;
 }
 
+bool records_read(struct records *all, const char *folder)
+{
+	return (realpath(folder, all->folder) != NULL ||
+		FAIL("%s: %m", folder)) &&
+	       tree_walk_except(all->folder, ASIDE,
+				(struct tree_visitor){ load, all, false });
+}
+
 bool records_open(struct records *all, const char *folder)
 {
 	struct buf why = { 0 };
 	bool ok = place_make_folder(folder, 0700) &&
-		  (realpath(folder, all->folder) != NULL ||
-		   FAIL("%s: %m", folder)) &&
 		  (state_open(&all->state, folder, &why) == ERR_OK ||
-		   FAIL("%s", buf_said(&why)));
+		   FAIL("%s", buf_said(&why))) &&
+		  records_read(all, folder);
 
 	buf_free(&why);
 	FORMAT(all->scratch, "%s/signature", all->folder);
 	/* A killed run may have renamed a record without syncing the folder. */
 	if (ok)
 		place_sync_path(all->folder);
-	return ok &&
-	       tree_walk_except(all->folder, ASIDE,
-				(struct tree_visitor){ load, all, false });
+	return ok;
 }
 
 bool records_save(struct records *all, const struct record *r)

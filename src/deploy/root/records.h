@@ -18,6 +18,8 @@ struct records {
 
 /* Creates and locks the folder, and loads its records. */
 bool records_open(struct records *all, const char *folder);
+/* Only loads them, while another process has the lock. */
+bool records_read(struct records *all, const char *folder);
 struct record *records_find(const struct records *all, const char *name);
 /* Adds a record from its stored form, or an empty one for NULL. */
 struct record *records_add(struct records *all, const char *name,

@@ -3,9 +3,12 @@
 #include "deploy/channel.h"
 #include "deploy/pure/notice.h"
 #include "deploy/root/child.h"
+#include "deploy/root/examine.h"
+#include "deploy/root/mailbox.h"
 #include "deploy/root/run.h"
 #include "deploy/root/trust.h"
 #include "io/os/clock.h"
+#include "io/os/files.h"
 #include "io/os/spawn.h"
 
 #include <poll.h>
@@ -14,52 +17,39 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
-#define REST_MS 3000 /* after an examination, at least */
-/* A rest, or an examination with findings, ends after this. Both and the 60 s
- * of a `health` that hangs then fit into the 90 s of `check`. */
-#define LONG_MS 14000
+#define REAP_MS 1000
+#define LINGER_MS                                                  \
+	10000 /* of an unpublished answer, after the end of --wait \
+	       */
 
 /* A question that is being answered. */
 struct job {
 	const char *text;
 	struct question question;
-	int socket; /* for the answer */
+	int socket; /* for an answer that needs no worker */
 };
 
-static void send_answer(const struct job *j, struct buf *answer)
-{
-	send(j->socket, allocated((char *)buf_text(answer)), answer->len,
-	     MSG_NOSIGNAL);
-	buf_free(answer);
-}
-
-static void send_text(const struct job *j, enum verdict result,
-		      const char *body)
-{
-	struct buf answer = { 0 };
-
-	answer_begin(result, 0, 0, &answer);
-	buf_str(&answer, body);
-	send_answer(j, &answer);
-}
-
-/* Forks a worker, and returns as fork does. The worker closes the inherited
- * descriptors, because the lock of the state would block the next agent. */
-static pid_t fork_worker(const struct responder *r, struct job *j)
+/* Forks a worker whose stdin is the socket, and returns as fork does. */
+static pid_t fork_worker(const struct responder *r, int socket)
 {
 	pid_t pid = fork();
 
-	if (pid != 0)
-		return pid;
-	if (!child_isolate(j->socket, r->stop_fd))
+	if (pid == 0 && !child_isolate(socket, r->stop_fd))
 		_exit(EXIT_FAILURE);
-	j->socket = STDIN_FILENO;
-	return 0;
+	return pid;
 }
 
-/* Runs the verified script, and answers with its status and output. */
-static void execute(const struct job *j, int64_t left_ms, int stop_fd)
+static void answer_text(enum verdict result, const char *text, struct buf *out)
+{
+	answer_begin(result, 0, 0, out);
+	buf_str(out, text);
+}
+
+/* Runs the verified script, and appends its status and output. */
+static void execute(const struct job *j, int64_t left_ms, int stop_fd,
+		    struct buf *answer)
 {
 	const struct question *q = &j->question;
 	char *script = strndup(q->script, (size_t)(q->signature - q->script));
@@ -71,23 +61,21 @@ static void execute(const struct job *j, int64_t left_ms, int stop_fd)
 			     .dies_with_us = true,
 			     .keeps_children = true,
 			     .tail_max = q->output_max };
-	struct buf answer = { 0 };
 	struct spawn_end end;
 	int status;
 
 	if (spawn_run(&how, &end) != ERR_OK) {
 		error_set("agent: cannot run sh: %m");
-		send_text(j, VERDICT_REFUSED, error_text());
+		answer_text(VERDICT_REFUSED, error_text(), answer);
 	} else if (end.stopped) {
-		send_text(j, VERDICT_UNKNOWN,
-			  "a shutdown or a signal ended it");
+		answer_text(VERDICT_UNKNOWN, "a shutdown or a signal ended it",
+			    answer);
 	} else {
 		status = WIFSIGNALED(end.status) ? 128 + WTERMSIG(end.status)
 						 : WEXITSTATUS(end.status);
 		answer_begin(ticket_result(end.timed_out, status), status,
-			     end.output_bytes, &answer);
-		answer_add_text(end.errors.data, end.errors.len, &answer);
-		send_answer(j, &answer);
+			     end.output_bytes, answer);
+		answer_add_text(end.errors.data, end.errors.len, answer);
 	}
 	buf_free(&end.errors);
 	free(script);
@@ -115,37 +103,54 @@ static void run_command(const struct responder *r, const struct job *j,
 	struct signed_text s = { j->text, q->signature, RUN_NAMESPACE,
 				 NOTICE_IDENTITY, "everything" };
 	char signer[SIGNER_MAX] = "";
-	bool ok = trust_signature(&s, r->installer->config, NULL, signer);
+	bool ok = trust_signature(&s, r->config, NULL, signer);
+	struct buf answer = { 0 };
 	int64_t left_ms;
 
 	if (ok)
 		log_command(q, signer);
 	left_ms = ticket_left_ms(t, q, clock_ms());
 	if (ok && (left_ms > 0 || FAIL("it arrived after the end of --wait"))) {
-		execute(j, left_ms, r->stop_fd);
-		return;
+		execute(j, left_ms, r->stop_fd, &answer);
+	} else {
+		answer_text(VERDICT_REFUSED, error_text(), &answer);
+		SAY("refused the command %s: %s", q->id, error_text());
 	}
-	send_text(j, VERDICT_REFUSED, error_text());
-	SAY("refused the command %s: %s", q->id, error_text());
+	/* An unsigned question must not choose how long the slot is taken. */
+	left_ms = ok ? ticket_left_ms(t, q, clock_ms()) : 0;
+	mailbox_deliver(STDIN_FILENO, &answer, clock_ms() + left_ms + LINGER_MS,
+			r->stop_fd);
+	buf_free(&answer);
 }
 
-/* Spends the ticket before anything else, so that a refusal is final too. */
-static void start_command(struct responder *r, struct job *j)
+/* Returns a connection to the command's worker, or -1 after an answer. It
+ * spends the ticket before anything else, so that a refusal is final too. The
+ * worker of an unknown ticket may be that of an earlier agent. */
+static int start_command(struct responder *r, const struct job *j)
 {
 	struct ticket *t = ticket_spend(r->tickets, &j->question);
-	pid_t pid;
+	int listener = t != NULL ? mailbox_listen(&t->number) : -1;
+	int fd = mailbox_connect(&j->question.ticket);
+	pid_t pid = -1;
 
 	if (t == NULL) {
-		send_text(j, VERDICT_UNKNOWN, "the agent has restarted");
-	} else if ((pid = fork_worker(r, j)) < 0) {
-		error_set("agent: cannot fork: %m");
-		send_text(j, VERDICT_REFUSED, error_text());
-	} else if (pid > 0) {
-		t->worker = pid;
-	} else {
+		if (fd < 0)
+			channel_send_answer(j->socket, VERDICT_UNKNOWN,
+					    "the agent has restarted");
+		return fd;
+	}
+	if (listener >= 0 && fd >= 0 && (pid = fork_worker(r, listener)) == 0) {
 		run_command(r, j, t);
 		_exit(EXIT_SUCCESS);
 	}
+	files_close(listener);
+	t->worker = MAX(pid, 0);
+	if (pid > 0)
+		return fd;
+	error_set("agent: cannot start a worker: %m");
+	channel_send_answer(j->socket, VERDICT_REFUSED, error_text());
+	files_close(fd);
+	return -1;
 }
 
 static void issue_ticket(struct responder *r, const struct job *j)
@@ -154,89 +159,35 @@ static void issue_ticket(struct responder *r, const struct job *j)
 
 	crypto_random(&number, sizeof number);
 	if (ticket_issue(r->tickets, number, clock_ms()))
-		send_text(j, VERDICT_OK, hash_text(number).s);
+		channel_send_answer(j->socket, VERDICT_OK, hash_text(number).s);
 	else
-		send_text(j, VERDICT_REFUSED, error_text());
+		channel_send_answer(j->socket, VERDICT_REFUSED, error_text());
 }
 
-/* Appends the findings of an installed target. `health` runs only while its
- * signer is trusted, because any member can ask for it. */
-static void examine(const struct record *r, const char *config, struct buf *out)
+static void start_examination(struct responder *r, const struct job *j)
 {
-	const struct release *release = &r->installed.release;
-
-	if (install_is_edited(r))
-		finding_format(r->name, VERDICT_EDITED, "", out);
-	if (!trust_verify(release, config, NULL).verified) {
-		error_set("signed by %s; %s", r->result.signer, error_text());
-		finding_format(r->name, VERDICT_REVOKED, error_text(), out);
-	} else if (!run_step(&release->target, STEP_HEALTH)) {
-		finding_format(r->name, VERDICT_UNHEALTHY, error_text(), out);
-	}
-}
-
-/* Forks the examiner. It rests after its answer, and no other starts meanwhile,
- * so that checks cannot keep the machine busy. */
-static void start_examination(struct responder *r, struct job *j)
-{
-	const struct installer *in = r->installer;
-	int64_t start_ms = clock_ms();
-	struct buf answer = { 0 };
-	pid_t pid = fork_worker(r, j);
-	size_t empty; /* the length of an answer without findings */
+	pid_t pid = fork_worker(r, j->socket);
 
 	r->examiner = MAX(pid, 0);
 	if (pid != 0)
 		return;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	answer_begin(VERDICT_OK, 0, 0, &answer);
-	empty = answer.len;
-	for (struct record *t = in->records.first; t != NULL; t = t->next) {
-		if (t->installed.release.content.size > 0)
-			examine(t, in->config, &answer);
-		if (answer.len > empty + j->question.output_max ||
-		    (answer.len > empty && clock_ms() > start_ms + LONG_MS))
-			break;
-	}
-	send_answer(j, &answer);
-	poll(NULL, 0, (int)MIN(MAX(REST_MS, clock_ms() - start_ms), LONG_MS));
+	examine_targets(STDIN_FILENO, r->config, r->state,
+			j->question.output_max);
 	_exit(EXIT_SUCCESS);
 }
 
 /* Parses the question for the name in the trusted configuration, so that the
- * courier cannot have another machine's command run here. */
+ * messenger cannot have another machine's command run here. */
 static bool read_question(const struct responder *r, struct job *j)
 {
 	struct about machine;
 
-	if (!trust_machine(r->installer->config, &machine))
+	if (!trust_machine(r->config, &machine))
 		return false;
 	if (!question_parse(j->text, machine.name, &j->question))
 		return FAIL("the configuration has the name %s", machine.name);
 	return setenv("MACHINE", machine.name, 1) == 0 || FAIL("%m");
-}
-
-int respond(struct responder *r, const char *text)
-{
-	struct job j = { .text = text };
-	int ends[2];
-
-	if (!channel_pair(SOCK_SEQPACKET, ends))
-		return -1;
-	j.socket = ends[0];
-	respond_reap(r);
-	if (!read_question(r, &j)) {
-		error_set("agent: %s", error_text());
-		send_text(&j, VERDICT_UNKNOWN, error_text());
-	} else if (j.question.kind == QUESTION_TICKET) {
-		issue_ticket(r, &j);
-	} else if (j.question.kind == QUESTION_RUN) {
-		start_command(r, &j);
-	} else if (r->examiner == 0) {
-		start_examination(r, &j);
-	}
-	close(ends[0]);
-	return ends[1];
 }
 
 static bool is_running(int *worker)
@@ -246,7 +197,8 @@ static bool is_running(int *worker)
 	return *worker != 0;
 }
 
-bool respond_reap(struct responder *r)
+/* Reaps the workers that have ended, and returns whether any is left. */
+static bool reap(struct responder *r)
 {
 	bool running = is_running(&r->examiner);
 
@@ -255,17 +207,69 @@ bool respond_reap(struct responder *r)
 	return running;
 }
 
-void respond_interrupt(struct responder *r)
+int respond(struct responder *r, const char *text)
 {
-	if (r->examiner != 0)
-		kill(r->examiner, SIGKILL);
+	struct job j = { .text = text };
+	int ends[2], worker = -1;
+
+	if (!channel_pair(SOCK_SEQPACKET, ends))
+		return -1;
+	j.socket = ends[0];
+	reap(r);
+	if (!read_question(r, &j)) {
+		error_set("agent: %s", error_text());
+		channel_send_answer(j.socket, VERDICT_UNKNOWN, error_text());
+	} else if (j.question.kind == QUESTION_TICKET) {
+		issue_ticket(r, &j);
+	} else if (j.question.kind == QUESTION_RUN) {
+		worker = start_command(r, &j);
+	} else if (r->examiner == 0) {
+		start_examination(r, &j);
+	}
+	close(ends[0]);
+	if (worker < 0)
+		return ends[1];
+	close(ends[1]);
+	return worker;
 }
 
-void respond_stop(struct responder *r)
+static bool answer_next(struct responder *r, int messenger)
 {
-	if (!respond_reap(r) || !run_is_shutting_down())
+	static char text[QUESTION_MAX + 1];
+	ssize_t n = recv(messenger, text, QUESTION_MAX, 0);
+	bool ok;
+	int fd;
+
+	if (n <= 0)
+		return false;
+	text[n] = '\0';
+	fd = respond(r, text);
+	ok = channel_reply(messenger, &(struct reply){ .kind = REPLY_DONE },
+			   fd);
+	files_close(fd);
+	return ok;
+}
+
+/* Ends the commands if the system is shutting down. Otherwise they outlive the
+ * agent, because a package upgrade restarts that, and must not be cut short. */
+static void stop(struct responder *r, int messenger)
+{
+	if (!run_is_shutting_down())
 		return;
+	channel_reply(messenger, &(struct reply){ .kind = REPLY_SHUTDOWN }, -1);
 	for (size_t i = 0; i < TICKETS; i++)
 		if (r->tickets[i].worker != 0)
 			kill(r->tickets[i].worker, SIGTERM);
+}
+
+void respond_run(struct responder *r, int messenger, int installer)
+{
+	struct pollfd fds[] = { { messenger, POLLIN, 0 },
+				{ installer, POLLIN, 0 } };
+
+	do
+		poll(fds, 2, reap(r) ? REAP_MS : -1);
+	while (fds[1].revents == 0 &&
+	       (fds[0].revents == 0 || answer_next(r, messenger)));
+	stop(r, messenger);
 }

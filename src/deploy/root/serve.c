@@ -4,7 +4,6 @@
 #include "deploy/root/aside.h"
 #include "deploy/root/install.h"
 #include "deploy/root/place.h"
-#include "deploy/root/respond.h"
 #include "deploy/root/run.h"
 #include "deploy/root/stand_in.h"
 #include "deploy/root/trust.h"
@@ -14,8 +13,6 @@
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-
-#define REAP_MS 1000
 
 /* Tells systemd that the boot may continue, and waits if its socket is full. */
 static void notify_ready(void)
@@ -54,8 +51,8 @@ static bool inspect(struct installer *in)
 
 /* Admits a release, and installs it if that is requested. Each request is
  * verified anew. */
-static void consider(struct installer *in, struct responder *responder,
-		     const struct request *q, struct reply *reply)
+static void consider(struct installer *in, const struct request *q,
+		     struct reply *reply)
 {
 	struct release release;
 	struct evidence evidence;
@@ -78,7 +75,6 @@ static void consider(struct installer *in, struct responder *responder,
 			      : records_add(&in->records, release.name, NULL);
 		SAY("%s: installing %s, signed by %s", r->name, release.version,
 		    evidence.signer);
-		respond_interrupt(responder);
 		reply->outcome = install_release(in, r, &release, &evidence);
 		SAY("%s: %s", r->name,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
@@ -92,40 +88,32 @@ static void consider(struct installer *in, struct responder *responder,
 		reply->result.failed_serial = release.serial;
 }
 
-static bool answer(struct installer *in, struct responder *responder,
-		   int64_t retry_ms)
+static bool answer(struct installer *in, int64_t retry_ms)
 {
 	struct reply reply = { .kind = REPLY_DONE, .review_ms = INT64_MAX };
 	static struct request q;
-	int fd = -1;
-	bool ok;
 
 	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
-	q.text[QUESTION_MAX] = '\0';
-	if (q.kind == REQUEST_ANSWER)
-		fd = respond(responder, q.text);
-	else if (q.kind != REQUEST_INSPECT)
-		consider(in, responder, &q, &reply);
+	if (q.kind != REQUEST_INSPECT)
+		consider(in, &q, &reply);
 	else if (!inspect(in))
 		return false;
 	for (struct record *r = in->records.first; r != NULL; r = r->next)
 		if (r->phase != PHASE_IDLE)
 			reply.review_ms = retry_ms;
-	ok = channel_reply(in->channel, &reply, fd);
-	files_close(fd);
-	return ok;
+	return channel_reply(in->channel, &reply, -1);
 }
 
 /* Answers the courier, and repeats rollbacks that could not swap back. */
-static bool serve(struct installer *in, int stop_fd)
+static bool serve(struct installer *in, int responder, int stop_fd)
 {
-	struct responder responder = { .installer = in, .stop_fd = stop_fd };
 	struct backoff retry = { 0 };
 
 	for (;;) {
 		struct pollfd fds[] = { { stop_fd, POLLIN, 0 },
-					{ in->channel, POLLIN, 0 } };
+					{ in->channel, POLLIN, 0 },
+					{ responder, POLLIN, 0 } };
 		bool due = clock_ms() >= retry.due_ms, open = false;
 
 		for (struct record *r = in->records.first; r != NULL;
@@ -138,21 +126,19 @@ static bool serve(struct installer *in, int stop_fd)
 			retry = (struct backoff){ 0 };
 		else if (due)
 			backoff_extend(&retry, clock_ms(), PAUSE_MAX_MS);
-		poll(fds, 2,
-		     clock_sooner(open ? clock_left(retry.due_ms) : -1,
-				  respond_reap(&responder) ? REAP_MS : -1));
-		if (fds[0].revents != 0) {
-			respond_stop(&responder);
+		poll(fds, 3, open ? clock_left(retry.due_ms) : -1);
+		if (fds[0].revents != 0)
 			return true;
-		}
-		if (fds[1].revents != 0 &&
-		    !answer(in, &responder, retry.due_ms))
+		if (fds[2].revents != 0)
+			return FAIL(
+				"the agent's process for questions has ended");
+		if (fds[1].revents != 0 && !answer(in, retry.due_ms))
 			return FAIL("the agent's second process has ended");
 	}
 }
 
-bool serve_courier(int channel, int stop_fd, const struct lifeline *lifeline,
-		   const char *state)
+bool serve_courier(int channel, int responder, int stop_fd,
+		   const struct lifeline *lifeline, const char *state)
 {
 	static struct installer in;
 
@@ -168,6 +154,7 @@ bool serve_courier(int channel, int stop_fd, const struct lifeline *lifeline,
 	 * boot, so that no service starts with unchecked content. */
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
 		install_recover(&in, r);
+	send(responder, "", 1, MSG_NOSIGNAL);
 	notify_ready();
 	run_await_boot();
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
@@ -179,5 +166,5 @@ bool serve_courier(int channel, int stop_fd, const struct lifeline *lifeline,
 				    : r->result.error);
 		}
 	stand_in_remove(lifeline, in.records.folder);
-	return channel < 0 || serve(&in, stop_fd);
+	return channel < 0 || serve(&in, responder, stop_fd);
 }

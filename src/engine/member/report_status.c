@@ -1,5 +1,6 @@
 #include "engine/member/report.h"
 
+#include "base/ascii.h"
 #include "io/os/clock.h"
 #include "engine/member/hub/hub.h"
 #include "engine/member/journal.h"
@@ -137,10 +138,17 @@ void report_figures(void *member, struct figures *f)
 	figures_close(f);
 }
 
+static void tell_local(void *member, struct figures *f)
+{
+	f->local = true;
+	report_figures(member, f);
+}
+
 int report_status(void *member, const struct prompt_request *q, struct buf *b)
 {
-	(void)q;
-	figures_print(report_figures, member, false, b);
+	bool local = is_same_word("local", q->text, q->bytes);
+
+	figures_print(local ? tell_local : report_figures, member, false, b);
 	buf_char(b, '\n');
 	return PROMPT_DONE;
 }

@@ -31,6 +31,7 @@ struct figure {
 struct figures {
 	struct buf *out;
 	bool metrics;
+	bool local;          /* without the figures that cause traffic */
 	struct figure group; /* the open group */
 	const char *label;   /* the label of its parts */
 	bool has_parts;      /* a part has been printed */

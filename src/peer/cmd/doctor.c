@@ -4,8 +4,10 @@
 #include "core/node.h"
 #include "io/net/interfaces.h"
 #include "io/net/lookup.h"
+#include "io/net/seed_names.h"
 #include "io/net/translated.h"
 #include "io/os/clock.h"
+#include "io/settings/service_user.h"
 #include "io/transport/greeting.h"
 #include "io/transport/seed_talk.h"
 #include "io/transport/server.h"
@@ -14,6 +16,7 @@
 #include "peer/cmd/list.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -399,7 +402,7 @@ static void look_at_name(struct doctor *d, const char *about, const char *host)
 
 	if (e != ERR_OK)
 		findings_add(&d->findings,
-			     e == ERR_TIMEOUT ? FINDING_NOTE : FINDING_WRONG,
+			     e == ERR_TIMEOUT ? FINDING_NOTE : FINDING_SHARED,
 			     about, cure_of(ERR_RESOLVER, false),
 			     "%s: %s; using its remembered address", host,
 			     e == ERR_TIMEOUT
@@ -617,4 +620,73 @@ int doctor_report(const struct config *c, const char *config_path, bool json,
 	out->failed |= f.out.failed;
 	buf_free(&f.out);
 	return f.wrong > 0 ? EXIT_FINDINGS : EXIT_DONE;
+}
+
+/* --- the faults of this machine ---------------------------------------- */
+
+/* Returns whether the seed belongs on this machine, also if it has stopped.
+ * Behind 1:1 NAT it has the daemon's address, and a unit. */
+static bool is_own_seed(const struct config_seed *seed, const struct addr *self)
+{
+	char unit[sizeof SERVICE_ENABLED + CONFIG_NAME_MAX + 16];
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n = 0, count;
+	glob_t units = { 0 };
+	bool own;
+
+	snprintf(unit, sizeof unit, SERVICE_ENABLED "*seed@%s.service",
+		 seed->name);
+	own = glob(unit, 0, NULL, &units) == 0;
+	globfree(&units);
+	if (seed_names_look_up(seed, self, NULL, v, &n, &count) != ERR_OK)
+		n = 0;
+	while (n-- > 0)
+		own |= addr_is_loopback(&v[n]) || interfaces_have(&v[n]) ||
+		       (!addr_is_relayed(self) && addr_same_host(&v[n], self));
+	return own;
+}
+
+static void look_at_seed_faults(struct doctor *d, bool all)
+{
+	const struct config *c = d->config;
+	struct message m = { .type = MSG_LIVELINESS }, reply = { 0 };
+	char about[CONFIG_NAME_MAX + 8];
+
+	lookup_seeds(c, clock_ms() + LOOKUP_QUICK_MS);
+	for (size_t i = 0; i < c->seed_count; i++) {
+		const struct config_seed *seed = &c->seeds[i];
+		enum err e = ERR_OK;
+
+		snprintf(about, sizeof about, "seed %s", seed->name);
+		if ((all || is_own_seed(seed, &d->self.addr)) &&
+		    (e = ask(d, i, &m, MSG_LIVELINESS_REPLY, &reply)) == ERR_OK)
+			message_clear(&reply);
+		if (e != ERR_OK) {
+			d->findings.cure =
+				NULL; /* each is a cause of its own */
+			findings_add(&d->findings, FINDING_SHARED, about,
+				     cure_of(e, d->to_seeds.keys != NULL),
+				     "%s: %s", seed->host,
+				     e == ERR_SYSTEM ? strerror(errno)
+						     : err_text(e));
+		} else if (!all) {
+			look_at_name(d, about, seed->host);
+		}
+	}
+}
+
+void doctor_faults(const struct config *c, const struct addr *self,
+		   bool all_seeds, struct buf *out)
+{
+	struct doctor d = { c, .findings = { .json = true, .faults = true } };
+
+	d.self.addr = *self;
+	if (!all_seeds)
+		doctor_look_at_host(&d.findings, c, NULL);
+	if (look_at_key(&d))
+		look_at_seed_faults(&d, all_seeds);
+	keys_close(d.to_seeds.keys);
+	buf_add(out, d.findings.out.data, d.findings.out.len);
+	out->failed |= d.findings.out.failed;
+	buf_free(&d.findings.out);
 }

@@ -16,11 +16,19 @@
 #define DOCTOR_FAILED_COMMANDS "failed-commands"
 
 /* What was found: a line each for people, or an object for programs. */
-enum finding { FINDING_OK, FINDING_NOTE, FINDING_WRONG };
+enum finding {
+	FINDING_OK,
+	FINDING_NOTE,
+	FINDING_WRONG,
+	FINDING_SHARED /* wrong too, and other machines may see the same cause
+			*/
+};
 
 /* Zero-initialize it but for json. */
 struct findings {
 	bool json;
+	bool faults;      /* only what is wrong, once for each cure */
+	const char *cure; /* of the last of those */
 	size_t wrong;
 	struct addr
 		daemon; /* as advertised by the one that has [peer] listen */
@@ -41,6 +49,12 @@ int doctor_run(const struct options *o);
 /* The same inside a daemon: adds the findings to *out. Any thread. */
 int doctor_report(const struct config *c, const char *config_path, bool json,
 		  struct buf *out);
+
+/* Adds as JSON what is wrong with this machine, its own seeds and the names of
+ * all seeds; or with `all_seeds` only the seeds that do not answer. It dials no
+ * member. Any thread. */
+void doctor_faults(const struct config *c, const struct addr *self,
+		   bool all_seeds, struct buf *out);
 
 /* Of that the part about this host. */
 void doctor_look_at_host(struct findings *f, const struct config *c,

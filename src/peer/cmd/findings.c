@@ -27,7 +27,7 @@
 #define VALUES_CURE \
 	"delete values, or raise [store] max_values on all machines and reload"
 
-static const char *const names[] = { "ok", "note", "wrong" };
+static const char *const names[] = { "ok", "note", "wrong", "wrong" };
 
 static void add_member(struct buf *b, const char *name, const char *value)
 {
@@ -43,7 +43,7 @@ static void add_json(struct buf *b, enum finding kind, const char *about,
 	add_member(b, ",\"text\":", text);
 	if (cure != NULL)
 		add_member(b, ",\"cure\":", cure);
-	buf_str(b, "}\n");
+	buf_str(b, kind == FINDING_SHARED ? ",\"shared\":true}\n" : "}\n");
 }
 
 static void add_line(struct buf *b, enum finding kind, const char *about,
@@ -62,10 +62,15 @@ void findings_add(struct findings *f, enum finding kind, const char *about,
 	char text[TEXT_MAX];
 	va_list args;
 
+	if (f->faults &&
+	    (kind < FINDING_WRONG ||
+	     (cure != NULL && f->cure != NULL && strcmp(cure, f->cure) == 0)))
+		return;
+	f->cure = cure;
 	va_start(args, fmt);
 	vsnprintf(text, sizeof text, fmt, args);
 	va_end(args);
-	f->wrong += kind == FINDING_WRONG;
+	f->wrong += kind >= FINDING_WRONG;
 	(f->json ? add_json : add_line)(&f->out, kind, about, cure, text);
 }
 
@@ -180,14 +185,14 @@ static void look_at_room(struct findings *f, const char *status,
 	unsigned long long marks = number_of(status, "max_deleted_percent");
 
 	if (marks >= WARN_PERCENT)
-		findings_add(f, marks >= 100 ? FINDING_WRONG : FINDING_NOTE,
+		findings_add(f, marks >= 100 ? FINDING_SHARED : FINDING_NOTE,
 			     "values", "raise that limit and reload",
 			     "daemon %s uses %llu%% of [store] max_deleted for "
 			     "the marks of deleted keys; beyond it, writes of "
 			     "new keys fail",
 			     port, marks);
 	if (full > 1 || (full == 1 && marks < 100))
-		findings_add(f, FINDING_WRONG, "values", VALUES_CURE,
+		findings_add(f, FINDING_SHARED, "values", VALUES_CURE,
 			     "daemon %s has a full table of %llu values, %llu "
 			     "bytes%s",
 			     port, count, bytes,
@@ -264,7 +269,7 @@ static void look_at_files(struct findings *f, const char *status, char *socket,
 
 	if (number_of(status, "files_missing") > 0 &&
 	    ask(socket, DOCTOR_STUCK_FILES, &keys) && keys.len > 1)
-		findings_add(f, FINDING_WRONG, "files",
+		findings_add(f, FINDING_SHARED, "files",
 			     "make room, start a machine that has the content, "
 			     "or delete the file",
 			     "daemon %s cannot fetch %.*s", port,
@@ -385,7 +390,8 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 {
 	struct buf answer = { 0 };
 	int status;
-	enum err e = control_call(socket, "status", NULL, &status, &answer);
+	enum err e = control_call(socket, f->faults ? "status local" : "status",
+				  NULL, &status, &answer);
 
 	if (e == ERR_OK) {
 		look_at_journal(f, buf_said(&answer), port);

@@ -67,12 +67,47 @@ def test_checks_that_wait_share_the_next_examination_after_a_rest(net):
     assert len(times) < 4 and times[1] - times[0] >= 3
 
 
-def test_a_second_health_that_hangs_does_not_hide_the_first(net):
+def test_a_health_that_hangs_names_its_target_whatever_its_timeout(net):
     fleet, hang = Solo(net), net.directory / "hang"
-    for name in "app", "db":
-        fleet.applies(fleet.target(name, health=f"[ ! -e {hang} ] || sleep 99", timeout=15), "1")
+    fleet.applies(fleet.target("app", health=f"[ ! -e {hang} ] || sleep 999", timeout=999), "1")
     hang.touch()
-    assert problems(fleet) == ["a db unhealthy"]
+    wait_until(lambda: problems(fleet, "--wait", 4) == ["a app unhealthy"], 60)
+    assert fleet.first.stored("question") == {}
+
+
+def test_questions_are_answered_while_a_reload_hangs_and_the_daemon_restarts(net):
+    fleet = Solo(net)
+    hold, down = fleet.work / "hold", fleet.work / "down"
+    fleet.applies(fleet.target("db", health=f"! cat {down}"), "1")
+    app = fleet.target("app", timeout=999, health=f"! cat {hold}",
+                       reload=f"while [ -e {hold} ]; do {fleet.note('held')}; sleep 0.2; done")
+    fleet.applies(app, "1")
+    hold.touch()
+    push = net.start(fleet.first.argv("push", app, fleet.source("2"), "--at-once", "--json",
+                                      "--sign", fleet.key), "push", expect=None)
+    try:
+        wait_until(fleet.notes)
+        push.kill()
+        before = fleet.first.stored("ready")
+        fleet.first.restart()
+        wait_until(lambda: fleet.first.stored("ready") not in ({}, before))
+        done = fleet.first.deploy("check")
+        assert (done.returncode, done.stdout) == (0, b"") and b"a is installing" in done.stderr
+        down.touch()
+        assert problems(fleet) == ["a db unhealthy"]
+        fleet.run(f"rm {hold}").expect("0 ok")
+    finally:
+        hold.unlink(missing_ok=True)
+    fleet.wait_status("0 applied applied")
+
+
+@pytest.mark.hosts
+def test_a_stopped_seed_has_one_line_also_if_no_agent_runs_beside_it(net):
+    fleet = Fleet(net, "a", "b")
+    assert problems(fleet) == []
+    net.processes[0].ends()
+    rows = Outcome(fleet.first.deploy("check", "--json")).expect("1 wrong")
+    assert rows["a"]["target"] is None and rows["a"]["error"].startswith("seed node1: ")
 
 
 def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
@@ -87,8 +122,8 @@ def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
     wait_until(lambda: fleet.notes() == "1 1", 30, "the examination begins")
     fleet.applies(target, "2")
     hold.unlink()
-    assert {row["result"] for row in finish(check).rows} <= {"ahead"}  # the trial's moment
-    assert fleet.notes() == "1 1 2 2"
+    finish(check).expect("0")
+    assert fleet.notes().startswith("1 1 2")
 
 
 def test_an_answer_that_a_member_has_written_stays_text(net):

@@ -212,14 +212,16 @@ def test_a_new_network_key_does_not_wait_for_a_command(net):
 
 
 @pytest.mark.slow
-def test_a_restart_of_the_agent_or_ctrl_c_ends_only_the_wait(net):
+def test_a_result_survives_restarts_of_the_agent_and_ctrl_c_ends_only_the_wait(net):
     fleet = Solo(net)
     with running(fleet) as run:
         fleet.first.stop_agent()
-        assert "the agent stopped" in finish(run).expect("1 unknown")["a"]["error"]
         fleet.first.start_agent()
         fleet.run("true").expect("0 ok")
-    wait_until(lambda: fleet.notes() == "end", 10)
+        fleet.first.stop_agent()
+    wait_until(lambda: fleet.notes() == "end")
+    fleet.first.start_agent()
+    assert finish(run).expect("0 ok")["a"]["output"] == "end\n"
     with running(fleet) as run:
         run.send_signal(signal.SIGINT)
         assert "continue" in finish(run).expect("1 unknown").stderr

@@ -12,14 +12,14 @@ pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
 # The victim, its last call, which of these calls it is, and the outcome.
 AGENT_KILLS = [
-    ("root", "send", 1, "ok, ran"),  # the ticket is lost, and the next agent issues another
-    ("root", "sendmsg", 1, "unknown, not begun"),  # the ticket outlives its agent
-    ("root", "recv", 2, "unknown, not begun"),  # it has received the command
-    ("root", "fork", 1, "unknown, ran"),  # the worker outlives it
-    ("courier", "recvmsg", 1, "ok, ran"),  # it has not published the ticket
-    ("courier", "recvmsg", 2, "unknown, ran"),  # it has passed the command on
+    ("responder", "send", 1, "ok, ran"),  # the ticket is lost, and the next agent issues another
+    ("responder", "sendmsg", 1, "unknown, not begun"),  # the ticket outlives its agent
+    ("responder", "recv", 2, "unknown, not begun"),  # it has received the command
+    ("responder", "fork", 1, "ok, ran"),  # the worker answers the next agent
+    ("messenger", "recvmsg", 1, "ok, ran"),  # it has not published the ticket
+    ("messenger", "recvmsg", 2, "ok, ran"),  # it has passed the command on
     ("worker", "fork", 1, "unknown, not begun"),
-    ("worker", "waitpid", 2, "unknown, ran"),  # the first child verified the signature
+    ("worker", "accept4", 1, "unknown, ran"),
     ("worker", "send", 1, "ok, ran"),  # it has answered
 ]
 
@@ -28,7 +28,7 @@ def test_a_kill_in_the_agent_gives_a_true_result(net):
     rehearsal = Rehearsal(net, SHORT_WAIT)
     assert [(*kill[:3], rehearsal.crash(*kill[:3], LONG_WAIT))
             for kill in AGENT_KILLS] == AGENT_KILLS
-    assert rehearsal.crash("root", "send", 1, late=True) == "no-answer, not begun"
+    assert rehearsal.crash("responder", "send", 1, late=True) == "no-answer, not begun"
     rehearsal.conclude()
 
 

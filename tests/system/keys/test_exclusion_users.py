@@ -73,7 +73,7 @@ def test_root_uses_no_network_and_only_the_seed_reads_the_notice(net):
         assert net.run(*AS_NOBODY, "test", "-w", host.directory / "notice").returncode == 1
 
     # A frozen seed keeps the short-lived processes waiting.
-    wait_until(lambda: users(shop.agent) == [0, 0, NOBODY], 30)
+    wait_until(lambda: users(shop.agent) == [0, 0, 0, NOBODY, NOBODY], 30)
     for host in site.hosts:
         host.down()
     alpha.seed.send_signal(signal.SIGSTOP)

@@ -1,24 +1,50 @@
-/* The courier's side of a question. This file stands in for the daemon and for
- * the root process. */
-#include "deploy/client/answers.c" /* NOLINT(bugprone-suspicious-include) */
+/* The messenger's side of a question. This file stands in for the daemon and
+ * for the responder. */
+#include "deploy/client/answers.h"
 
 #include "test.h"
 
-#define LANE "asker." LANE_RUN "0"
-#define COMMAND \
-	"seedpeer-question 1 run 7 99\na %s 1000\n\ntrue\n" SIGNATURE_BEGIN
-#define OUTPUT "ok 0 5\ndone\n"
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
-static bool daemon_is_down;
-static char published[64];
+#define LANE "asker." LANE_RUN "0"
+#define COMMAND                                                             \
+	"seedpeer-question 1 run 7 99\na 00000000000000000000000000000000 " \
+	"1000\n"                                                            \
+	"\ntrue\n" SIGNATURE_BEGIN
+#define OLD_CHECK "seedpeer-question 1 check 7 99\na\n\n"
+#define CHECK OLD_CHECK QUESTION_DETAILED
+#define OUTPUT "ok 0 5\ndone\n"
+#define HUNG "timeout 0 0\napp unhealthy hung\n"
+#define FAULTS                                                          \
+	"{\"about\":\"journal\",\"text\":\"full\",\"cure\":\"free\"}\n" \
+	"{\"about\":\"seed s\",\"text\":\"a\\nb\",\"shared\":true}\n"
+
+static struct world {
+	struct answers answers;
+	int64_t now_ms;
+	int asked, root; /* the responder's end of the latest socket */
+	int task, faults_result;
+	bool daemon_is_down;
+	char published[256];
+} w;
+
+/* The Makefile wraps the real function with this. */
+int64_t __wrap_clock_ms(void);
+
+int64_t __wrap_clock_ms(void)
+{
+	return w.now_ms;
+}
 
 int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size)
 {
 	(void)p;
 	(void)key;
-	if (daemon_is_down)
+	if (w.daemon_is_down)
 		return -ENOTCONN;
-	FORMAT(published, "%.*s", (int)size, (const char *)data);
+	FORMAT(w.published, "%.*s", (int)size, (const char *)data);
 	return 0;
 }
 
@@ -27,6 +53,33 @@ int seedpeer_delete(seedpeer *p, const char *key)
 	(void)p;
 	(void)key;
 	return 0;
+}
+
+int seedpeer_begin(seedpeer *p, int operation, const char *command,
+		   int timeout_ms, seedpeer_task **task)
+{
+	(void)p;
+	(void)operation;
+	(void)command;
+	(void)timeout_ms;
+	w.task = eventfd(1, 0);
+	*task = (seedpeer_task *)&w;
+	return 0;
+}
+
+int seedpeer_task_fd(const seedpeer_task *task)
+{
+	(void)task;
+	return w.task;
+}
+
+int seedpeer_finish(seedpeer_task *task, char **json)
+{
+	(void)task;
+	close(w.task);
+	if (json != NULL)
+		*json = w.faults_result == 0 ? strdup(FAULTS) : NULL;
+	return w.faults_result;
 }
 
 bool network_ok(int result)
@@ -49,37 +102,149 @@ struct key key_of_answer(const char *lane, const char *machine)
 
 const char *listing_find(const struct listing *l, const char *key)
 {
-	return strcmp(l->at->key, key) == 0 ? l->at->text : NULL;
+	return strcmp(l->at->key, key) == 0 ? l->at->text : w.published;
 }
 
-/* Answers at once, and counts the questions. */
-static int ask(void *count, const char *text)
+static int ask(void *ctx, const char *text)
 {
 	int ends[2];
 
+	(void)ctx;
 	(void)text;
-	++*(int *)count;
+	if (w.asked++ > 0)
+		close(w.root);
 	assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends), 0);
-	assert_int_equal(write(ends[0], OUTPUT, strlen(OUTPUT)),
-			 strlen(OUTPUT));
-	close(ends[0]);
+	w.root = ends[0];
 	return ends[1];
 }
 
-/* Asking again would only find the ticket spent. */
+/* Makes enough passes for all that is due at this moment. */
+static bool work(char *question, bool leaving)
+{
+	const struct listing values = {
+		&(struct listed){ KEY_QUESTION LANE, question, 0 }, 1
+	};
+	bool ok = true;
+
+	for (int i = 0; i < 3; i++)
+		ok = answers_work(&w.answers, NULL, &values, "a", leaving);
+	return ok;
+}
+
+static void begin(char *question)
+{
+	if (w.asked > 0)
+		close(w.root);
+	examination_end(&w.answers.examination);
+	w = (struct world){ .answers.ask = ask, .now_ms = 1 };
+	work(question, false);
+	assert_int_equal(w.asked, 1);
+}
+
+static void answer(const char *packet)
+{
+	assert_int_equal(write(w.root, packet, strlen(packet)), strlen(packet));
+}
+
+static bool is_confirmed(void)
+{
+	return recv(w.root, &(char){ 0 }, 1, MSG_DONTWAIT) == 1;
+}
+
 TEST(the_answer_to_a_command_is_kept_until_the_daemon_takes_it)
 {
-	char key[] = KEY_QUESTION LANE, text[256];
-	const struct listing values = { &(struct listed){ key, text }, 1 };
-	int asked = 0;
-	struct answers a = { ask, .ctx = &asked };
+	begin(COMMAND);
+	answer(OUTPUT);
+	w.daemon_is_down = true;
+	assert_false(work(COMMAND, false));
+	assert_false(is_confirmed());
+	w.daemon_is_down = false;
+	assert_true(work(COMMAND, false));
+	assert_int_equal(w.asked, 1);
+	assert_string_equal(w.published, "7 " OUTPUT);
+	assert_true(is_confirmed());
+}
 
-	FORMAT(text, COMMAND, hash_text((struct hash){ 0 }).s);
-	daemon_is_down = true;
-	assert_false(answers_work(&a, NULL, &values, "a", false));
-	daemon_is_down = false;
-	assert_true(answers_work(&a, NULL, &values, "a", false));
-	assert_int_equal(asked, 1);
-	assert_string_equal(published, "7 " OUTPUT);
-	assert_int_equal(a.count, 0);
+TEST(only_a_shutdown_makes_a_running_command_unknown)
+{
+	begin(COMMAND);
+	work(COMMAND, true);
+	assert_string_equal(w.published, "");
+	w.answers.shutdown = true;
+	work(COMMAND, true);
+	assert_memory_equal(w.published, "7 unknown ", 10);
+}
+
+TEST(a_check_waits_for_the_faults_of_a_daemon_that_knows_them)
+{
+	begin(CHECK);
+	w.faults_result = -EAGAIN;
+	answer("ok 0 0\nweb installing 9\n");
+	work(CHECK, false);
+	assert_string_equal(w.published, "");
+	w.faults_result = 0;
+	work(CHECK, false);
+	assert_string_equal(
+		w.published,
+		"7 ok 0 0\nweb installing 9\n"
+		". wrong journal: full; free\n* wrong seed s: a\\nb\n");
+	begin(CHECK);
+	w.faults_result = -ENOTSUP;
+	answer("ok 0 0\n");
+	work(CHECK, false);
+	assert_string_equal(w.published, "7 ok 0 0\n");
+}
+
+TEST(an_older_command_gets_only_what_it_can_parse)
+{
+	begin(OLD_CHECK);
+	answer(HUNG);
+	work(OLD_CHECK, false);
+	w.now_ms += 60000;
+	work(OLD_CHECK, false);
+	assert_string_equal(w.published, "");
+	answer("ok 0 0\nweb installing 9\napp edited \n");
+	work(OLD_CHECK, false);
+	assert_string_equal(w.published, "7 ok 0 0\napp edited \n");
+}
+
+TEST(a_slow_health_gives_a_provisional_answer_and_an_interruption_none)
+{
+	begin(CHECK);
+	w.faults_result = -ENOTSUP;
+	answer(HUNG);
+	work(CHECK, false);
+	assert_string_equal(w.published, "");
+	w.now_ms = w.answers.due_ms;
+	work(CHECK, false);
+	assert_string_equal(w.published, "7 " HUNG);
+	*w.published = '\0';
+	shutdown(w.root, SHUT_WR);
+	work(CHECK, false);
+	assert_string_equal(w.published, "");
+	assert_int_equal(w.asked, 2);
+	answer("ok 0 0\n");
+	work(CHECK, false);
+	assert_string_equal(w.published, "7 ok 0 0\n");
+}
+
+/* The application may have stopped since that examination began. */
+TEST(a_later_check_shares_only_the_provisional_answer)
+{
+	char later[] = CHECK;
+
+	*strchr(later, '7') = '8';
+	begin(CHECK);
+	w.faults_result = -ENOTSUP;
+	answer(HUNG);
+	work(later, false);
+	w.now_ms += 60000;
+	work(later, false);
+	assert_string_equal(w.published, "8 " HUNG);
+	answer("ok 0 0\n");
+	work(later, false);
+	assert_string_equal(w.published, "8 " HUNG);
+	answer("ok 0 0\napp edited \n");
+	work(later, false);
+	assert_string_equal(w.published, "8 ok 0 0\napp edited \n");
 }

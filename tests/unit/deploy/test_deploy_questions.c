@@ -86,7 +86,8 @@ TEST(only_a_live_agent_that_takes_questions_is_asked)
 		{ VERDICT_OK, false, false, true, "7" },
 		{ VERDICT_UNSUPPORTED, false, false, true, "6" },
 		{ VERDICT_UNSUPPORTED, false, false, true, NULL },
-		{ VERDICT_NO_AGENT, false, false, false, "7" },
+		{ VERDICT_OK, false, false, false, "7" },
+		{ VERDICT_NO_AGENT, false, false, false, "6" },
 		{ VERDICT_ABSENT, false, true, true, "7" },
 		{ VERDICT_DUPLICATE, true, false, true, "7" },
 	};
@@ -127,6 +128,12 @@ TEST(the_result_of_an_answer)
 		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\na applied \n" },
 		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\n\" edited \n" },
 		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 unknown 0 0\n" },
+		{ QUESTION_CHECK, VERDICT_OK,
+		  "1 ok 0 0\na installing 7\n. wrong x\n* wrong y\n" },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\na wrong x\n" },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\n. edited \n" },
+		{ QUESTION_CHECK, VERDICT_OK, "1 timeout 0 0\na unhealthy \n" },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 timeout 0 0\n" },
 	};
 	struct answer a;
 
@@ -179,6 +186,52 @@ TEST(the_problems_of_a_target)
 		assert_int_equal(asked_is_problem(rows[i].verdict, &r,
 						  rows[i].wanted, rows[i].had),
 				 rows[i].problem);
+	}
+}
+
+TEST(the_problems_that_a_push_in_progress_explains)
+{
+	static const struct {
+		bool explained;
+		enum verdict verdict;
+		uint64_t failed;
+		struct rollout rollout;
+	} rows[] = {
+		{ true, VERDICT_BEHIND, 0, { 7, .was_behind = true } },
+		{ true, VERDICT_BEHIND, 0, { .was_behind = false } },
+		{ false, VERDICT_BEHIND, 0, { .was_behind = true } },
+		{ true, VERDICT_FAILED, 6, { .installing = 7 } },
+		{ false, VERDICT_FAILED, 7, { .installing = 7 } },
+		{ false, VERDICT_FAILED, 8, { .installing = 7 } },
+		{ false, VERDICT_FAILED, 7, { .on_trial = true } },
+		{ true, VERDICT_AHEAD, 0, { .on_trial = true } },
+		{ true, VERDICT_UNSELECTED, 0, { .on_trial = true } },
+		{ false, VERDICT_AHEAD, 0, { .on_trial = false } },
+		{ false, VERDICT_AHEAD, 0, { 0, false, true, TRIAL_STALL_MS } },
+		{ false,
+		  VERDICT_AHEAD,
+		  0,
+		  { 0, false, true, -TRIAL_STALL_MS } },
+		{ false, VERDICT_NO_ANSWER, 0, { .on_trial = true } },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct result r = { .failed_serial = rows[i].failed };
+
+		assert_int_equal(asked_is_in_progress(rows[i].verdict, &r,
+						      &rows[i].rollout),
+				 rows[i].explained);
+	}
+}
+
+TEST(only_what_an_installation_may_cause_is_examined_twice)
+{
+	const struct machine idle = { 0 }, busy = { .installing = true };
+
+	for (enum verdict v = 0; v < VERDICTS; v++) {
+		assert_true(asked_needs_confirmation(&busy, v));
+		assert_int_equal(asked_needs_confirmation(&idle, v),
+				 v == VERDICT_BEHIND || v == VERDICT_NO_ANSWER);
 	}
 }
 

@@ -4,15 +4,20 @@
 
 #include "test.h"
 
+#include "deploy/root/install.h"
 #include "deploy/root/run.h"
 #include "deploy/root/trust.h"
 
+#include <poll.h>
+#include <signal.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define ACCEPTED "ok 0 0\n"
+#define CHECK "seedpeer-question 1 check 1 999\na\n\n"
+#define RUNNING " unhealthy health: still running at the end of --wait\n"
 
 struct packet {
 	char text[256];
@@ -21,10 +26,10 @@ struct packet {
 /* The Makefile wraps the real function with this. */
 int64_t __wrap_clock_ms(void);
 
-/* Time stands still, so that no examination is cut short. */
+/* Time stands still, and far ahead, so that no wait is cut short. */
 int64_t __wrap_clock_ms(void)
 {
-	return 1;
+	return INT64_MAX / 2;
 }
 
 bool trust_machine(const char *config, struct about *machine)
@@ -53,14 +58,25 @@ struct evidence trust_verify(const struct release *r, const char *config,
 	return (struct evidence){ .verified = true };
 }
 
+static struct record *records;
+
+bool records_read(struct records *all, const char *folder)
+{
+	(void)folder;
+	all->first = records;
+	return true;
+}
+
 bool install_is_edited(const struct record *r)
 {
 	return r->result.edited;
 }
 
-/* A step that exists fails, with its command as the error. */
+/* A step that exists hangs, or fails with its command as the error. */
 bool run_step(const struct target *t, enum step step)
 {
+	if (strcmp(t->steps[step], "hangs") == 0)
+		poll(NULL, 0, 60000);
 	return *t->steps[step] == '\0' || FAIL("%s", t->steps[step]);
 }
 
@@ -69,16 +85,22 @@ bool run_is_shutting_down(void)
 	return false;
 }
 
-/* Returns the answer, which is empty after an error. */
-static struct packet ask(struct responder *r, const char *question)
+/* Returns the next answer, which is empty at the end. */
+static struct packet receive(int fd)
 {
 	struct packet answer = { "" };
-	int fd = respond(r, question);
 
-	if (fd >= 0) {
-		(void)!recv(fd, answer.text, sizeof answer.text - 1, 0);
-		close(fd);
-	}
+	poll(&(struct pollfd){ fd, POLLIN, 0 }, 1, 30000);
+	(void)!recv(fd, answer.text, sizeof answer.text - 1, MSG_DONTWAIT);
+	return answer;
+}
+
+static struct packet ask(struct responder *r, const char *question)
+{
+	int fd = respond(r, question);
+	struct packet answer = receive(fd);
+
+	close(fd);
 	return answer;
 }
 
@@ -94,26 +116,87 @@ TEST(a_check_examines_every_installed_target)
 		{ .name = "db",
 		  .installed.release.content.size = 1,
 		  .installed.release.target.steps[STEP_HEALTH] = "down" },
+		{ .name = "busy",
+		  .phase = PHASE_RELOAD,
+		  .attempt.release.serial = 7,
+		  .installed.release.content.size = 1,
+		  .result.edited = true },
 	};
-	struct installer installer = { .records.first = all };
-	struct responder r = { &installer, .stop_fd = -1 };
-	struct packet answer;
+	struct responder r = { .state = "/proc", .stop_fd = -1 };
+	struct packet provisional, final;
+	int fd;
 
 	for (size_t i = 1; i < COUNT_OF(all); i++)
 		all[i - 1].next = &all[i];
-	answer = ask(&r, "seedpeer-question 1 check 1 999\na\n\n");
+	records = all;
+	fd = respond(&r, CHECK);
+	provisional = receive(fd);
+	final = receive(fd);
+	close(fd);
 	assert_true(r.examiner > 0);
-	respond_interrupt(&r); /* ends its rest */
+	kill(r.examiner, SIGKILL); /* ends its rest */
 	assert_int_equal(waitpid(r.examiner, NULL, 0), r.examiner);
-	assert_string_equal(answer.text,
-			    ACCEPTED "app edited \ndb unhealthy down\n");
+	assert_string_equal(
+		provisional.text,
+		"timeout 0 0\nbusy installing 7\napp edited \ndb" RUNNING);
+	assert_string_equal(
+		final.text,
+		ACCEPTED "busy installing 7\napp edited \ndb unhealthy down\n");
+}
+
+TEST(a_replaced_record_ends_the_examination)
+{
+	static struct record hung = {
+		.name = "app",
+		.installed.release.content.size = 1,
+		.installed.release.target.steps[STEP_HEALTH] = "hangs"
+	};
+	char folder[] = "/tmp/seedpeer-XXXXXX", from[64], to[64];
+	struct responder r = { .state = mkdtemp(folder), .stop_fd = -1 };
+	int fd, status = 0;
+
+	FORMAT(from, "%s/new", folder);
+	FORMAT(to, "%s/app.state", folder);
+	records = &hung;
+	fd = respond(&r, CHECK);
+	assert_string_equal(receive(fd).text, "timeout 0 0\napp" RUNNING);
+	assert_int_equal(mkdir(from, 0700), 0);
+	assert_int_equal(rename(from, to), 0);
+	assert_string_equal(receive(fd).text, "");
+	close(fd);
+	assert_int_equal(waitpid(r.examiner, &status, 0), r.examiner);
+	assert_int_equal(status, SIGKILL);
+	rmdir(to);
+	rmdir(folder);
+}
+
+/* The signature is refused, so the worker has its answer at once. */
+TEST(a_worker_keeps_its_answer_for_the_next_agent_until_it_is_confirmed)
+{
+	struct responder first = { .stop_fd = -1 }, next = first;
+	struct packet ticket =
+		ask(&first, "seedpeer-question 1 ticket 1 0\na\n\n");
+	char command[256];
+	int fd;
+
+	FORMAT(command,
+	       "seedpeer-question 1 run 2 99\na %s "
+	       "1000\n\ntrue\n" SIGNATURE_BEGIN,
+	       ticket.text + strlen(ACCEPTED));
+	assert_memory_equal(ask(&first, command).text, "refused ", 8);
+	fd = respond(&next, command);
+	assert_memory_equal(receive(fd).text, "refused ", 8);
+	assert_int_equal(send(fd, "", 1, 0), 1);
+	assert_true(wait(NULL) > 0);
+	close(fd);
+	assert_memory_equal(ask(&first, command).text, "unknown ", 8);
+	assert_int_equal(wait(NULL), -1);
 }
 
 /* Has a new process issue two tickets. Each begins with the same memory. */
 static void run_agent(struct packet shared[2])
 {
-	struct installer installer = { 0 };
-	struct responder r = { &installer, .stop_fd = -1 };
+	struct responder r = { .stop_fd = -1 };
 	int status = -1;
 	pid_t pid = fork();
 

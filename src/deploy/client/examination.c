@@ -1,0 +1,85 @@
+#include "deploy/client/examination.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+
+static void take_targets(struct examination *e)
+{
+	char packet[ANSWER_MAX - ID_MAX - 1];
+	struct answer a;
+
+	while (e->running && e->socket >= 0) {
+		ssize_t n =
+			recv(e->socket, packet, sizeof packet, MSG_DONTWAIT);
+
+		if (n < 0 && errno == EAGAIN)
+			return;
+		buf_reset(&e->targets);
+		buf_fmt(&e->targets, "0 %.*s", n > 0 ? (int)n : 0, packet);
+		e->since_ms = clock_ms();
+		if (!answer_parse(buf_said(&e->targets), &a)) {
+			examination_end(e);
+		} else if (a.result != VERDICT_TIMEOUT) {
+			files_close(e->socket);
+			e->socket = -1;
+		}
+	}
+}
+
+/* Asks the daemon, and again after a failure, because it may be restarting. It
+ * begins after the root process, which limits the rate of examinations. */
+static void take_faults(struct examination *e, seedpeer *p)
+{
+	if (e->task == NULL) {
+		if (e->faults == NULL && e->targets.len > 0)
+			seedpeer_begin(p, SEEDPEER_ASK, "faults", -1, &e->task);
+	} else if (poll(&(struct pollfd){ seedpeer_task_fd(e->task), POLLIN,
+					  0 },
+			1, 0) == 1) {
+		if (seedpeer_finish(e->task, &e->faults) == -ENOTSUP)
+			e->faults = allocated(strdup(""));
+		e->task = NULL;
+	}
+}
+
+void examination_advance(struct examination *e, seedpeer *p)
+{
+	take_targets(e);
+	take_faults(e, p);
+}
+
+bool examination_is_complete(const struct examination *e)
+{
+	return e->running && e->socket < 0 && e->faults != NULL;
+}
+
+void examination_answer(const struct examination *e, bool detailed,
+			struct buf *out)
+{
+	struct finding f;
+	struct answer a;
+
+	answer_parse(e->targets.data, &a);
+	answer_begin(a.result, 0, 0, out);
+	if (a.result == VERDICT_UNKNOWN)
+		buf_str(out, a.body);
+	while (a.result != VERDICT_UNKNOWN && finding_parse(&a.body, &f))
+		if (detailed || f.result != VERDICT_INSTALLING)
+			finding_format(f.target, f.result, f.error, out);
+	if (detailed && a.result != VERDICT_UNKNOWN && e->faults != NULL)
+		finding_format_faults(e->faults, out);
+}
+
+void examination_end(struct examination *e)
+{
+	if (e->running)
+		files_close(e->socket);
+	if (e->task != NULL)
+		seedpeer_finish(e->task, NULL);
+	buf_free(&e->targets);
+	free(e->faults);
+	*e = (struct examination){ 0 };
+}
