@@ -9,6 +9,7 @@
 #include "deploy/pure/asked.h"
 #include "deploy/pure/known.h"
 #include "deploy/pure/record.h"
+#include "deploy/pure/script.h"
 
 static char directory[PATH_MAX], root[PATH_MAX];
 static struct keyring keys = { .n = 1 }; /* the key of the saved inputs */
@@ -191,7 +192,7 @@ static void try_answer(const char *text, size_t size)
 		     strlen(a.body) == size));
 	buf_reset(&written);
 	buf_add(&written, text, size);
-	if (question_prepare_script(&written))
+	if (script_prepare(&written))
 		assert_true(written.len <= SCRIPT_MAX &&
 			    strlen(buf_said(&written)) == written.len);
 	buf_free(&written);

@@ -2,6 +2,7 @@
  * these tickets. */
 #include "deploy/client/ask.h"
 #include "deploy/client/tool.h"
+#include "deploy/pure/script.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
@@ -15,7 +16,7 @@ static bool read_script(const char *operand, struct buf *script)
 	else if (files_read_all(STDIN_FILENO, 2 * (size_t)SCRIPT_MAX, script) ==
 		 ERR_SYSTEM)
 		return FAIL("cannot read the script: %m");
-	return question_prepare_script(script);
+	return script_prepare(script);
 }
 
 static bool sign(struct asking *k, const struct buf *script, const char *key)

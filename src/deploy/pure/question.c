@@ -1,13 +1,11 @@
 #include "deploy/pure/question.h"
 
-#include "base/typed.h"
 #include "base/utf8.h"
 
 #include <sys/param.h>
 
 #define HEADER "seedpeer-question 1 "
 #define LIFE_MAX_MS (2 * (uint64_t)DURATION_MAX_MS)
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 static const char *const kinds[] = { "check ", "ticket ", "run " };
 
@@ -69,40 +67,6 @@ bool question_parse(const char *text, const char *machine, struct question *q)
 		return false;
 	q->script = end + 2;
 	return q->kind != QUESTION_RUN || read_command(at + strlen(line), q);
-}
-
-static void tidy(struct buf *script)
-{
-	const char *text = buf_said(script);
-
-	text_skip(&text, BYTE_ORDER_MARK);
-	for (script->len = 0; *text != '\0'; text++)
-		if (text[0] != '\r' || text[1] != '\n')
-			script->data[script->len++] = *text;
-}
-
-bool question_prepare_script(struct buf *script)
-{
-	const char *text = buf_said(script);
-
-	if (script->len >= SCRIPT_MAX)
-		return FAIL("a command must be shorter than %d bytes",
-			    SCRIPT_MAX);
-	if (typed_is_utf16(text, script->len))
-		return FAIL("the script " TYPED_UTF16);
-	if (strlen(text) != script->len)
-		return FAIL("the script contains a NUL");
-	buf_char(script, '\n');
-	tidy(script);
-	text = buf_said(script);
-	if (text[strspn(text, " \t\n")] == '\0')
-		return FAIL("the command is empty");
-	/* sh would run a part of a script for another interpreter. */
-	return strncmp(text, "#!", 2) != 0 ||
-	       text_match("^(#! *(/usr)?/bin/(env +)?sh *\n)", text) > 0 ||
-	       FAIL("commands run in plain sh, which would ignore '%.*s'; use "
-		    "'set -e', or call that program",
-		    (int)strcspn(text, "\n"), text);
 }
 
 void answer_begin(enum verdict result, int status, uint64_t bytes,

@@ -46,9 +46,6 @@ void question_add(const struct question *q, const char *machine,
 		  struct buf *out);
 /* Parses a question. It fails unless that names the machine. */
 bool question_parse(const char *text, const char *machine, struct question *q);
-/* Checks a script, adds the final newline, and removes a byte order mark and
- * the CR of each CRLF. */
-bool question_prepare_script(struct buf *script);
 
 /* Appends the first line of an answer, without the ID that precedes it. */
 void answer_begin(enum verdict result, int status, uint64_t bytes,

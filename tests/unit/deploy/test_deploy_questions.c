@@ -1,4 +1,5 @@
 #include "deploy/pure/asked.h"
+#include "deploy/pure/script.h"
 #include "deploy/pure/ticket.h"
 
 #include "test.h"
@@ -65,14 +66,14 @@ TEST(scripts_as_people_save_them)
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++, buf_reset(&script)) {
 		buf_str(&script, rows[i][0]);
-		assert_int_equal(question_prepare_script(&script),
+		assert_int_equal(script_prepare(&script),
 				 rows[i][1] != NULL);
 		if (rows[i][1] != NULL)
 			assert_string_equal(buf_said(&script), rows[i][1]);
 	}
 	buf_fmt(&script, "%*s", SCRIPT_MAX - 1, ":");
-	assert_true(question_prepare_script(&script));
-	assert_false(question_prepare_script(&script));
+	assert_true(script_prepare(&script));
+	assert_false(script_prepare(&script));
 	buf_free(&script);
 }
 
