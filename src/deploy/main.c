@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #define CHECK_WAIT_MS 90000 /* more than the default timeout of a step */
+#define QUOTE_HINT "put the whole command in quotes"
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 static const struct option_row {
@@ -163,7 +164,21 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	return id != 'w' || duration_parse(value, &a->wait_ms);
 }
 
-/* Reads the options, and marks their ids in `given`. */
+/* Fails for the option that getopt_long has refused, starting at argv[from]. */
+static bool refuse_option(int id, char **argv, int from)
+{
+	const char *word = argv[optind - 1];
+
+	if (id == ':')
+		return FAIL("%s needs a value", word);
+	/* Within a word such as -la, optind has not passed it yet. */
+	if (optind == from || word[0] != '-' || word[1] == '\0')
+		word = argv[optind];
+	return FAIL("invalid option '%s'", word);
+}
+
+/* Reads the options, and marks their ids in `given`. It goes on after an error,
+ * so that optind is at the command in any case. */
 static bool read_options(struct arguments *a, int argc, char **argv,
 			 bool given[CHAR_MAX])
 {
@@ -174,23 +189,22 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 		{ "m", required_argument, NULL, 'm' },
 		{ "si", required_argument, NULL, 's' }
 	};
+	bool ok = true;
 
 	for (size_t i = 0; i < COUNT(options); i++)
 		names[i] = (struct option){ options[i].name,
 					    *options[i].value != '\0', NULL,
 					    options[i].id };
-	for (int id, row = 0;
+	for (int id, row = 0, from = optind;
 	     (id = getopt_long(argc, argv, ":c:hV", names, &row)) != -1;
-	     given[id] = true) {
+	     given[id] = true, from = optind)
 		if (id == '?' || id == ':')
-			return FAIL(id == '?' ? "invalid option '%s'"
-					      : "%s needs a value",
-				    argv[optind - 1]);
-		if (!take_option(a, id, optarg))
-			return FAIL("--%s: %s", names[row].name, error_text());
-	}
-	return (buf_text(&a->machines) != NULL && buf_text(&a->tags) != NULL) ||
-	       FAIL("%m");
+			ok = ok && refuse_option(id, argv, from);
+		else if (ok && !take_option(a, id, optarg))
+			ok = FAIL("--%s: %s", names[row].name, error_text());
+	return ok && ((buf_text(&a->machines) != NULL &&
+		       buf_text(&a->tags) != NULL) ||
+		      FAIL("%m"));
 }
 
 static bool check_order(const struct arguments *a)
@@ -207,10 +221,32 @@ static bool check_order(const struct arguments *a)
 	       FAIL("give either --sign or --draft");
 }
 
-static bool check_run(const struct arguments *a, const bool given[CHAR_MAX])
+/* Fails for an option that the command does not take. */
+static bool check_options(const struct command_row *c,
+			  const bool given[CHAR_MAX])
 {
-	if (a->count > 1 || given['h'] || given['V'])
-		return FAIL("put the whole command in quotes");
+	for (const struct option_row *o = options; o < options + COUNT(options);
+	     o++)
+		if (given[(int)o->id] && strchr(c->takes, o->id) == NULL)
+			return FAIL("%s does not take --%s", c->name, o->name);
+	return true;
+}
+
+/* Checks `run`; `ok` is the result of read_options. Without quotes, the options
+ * of the remote command are taken for ours, as in `run sh -c date`. */
+static bool check_run(const struct command_row *c, const struct arguments *a,
+		      const bool given[CHAR_MAX], bool ok)
+{
+	const char *command = a->operands[0];
+
+	if (ok && (a->count > 1 || given['h'] || given['V']))
+		return FAIL(QUOTE_HINT);
+	if (!ok || !check_options(c, given) ||
+	    (a->config != NULL && access(a->config, R_OK) != 0 &&
+	     !FAIL("%s: %m", a->config)))
+		return strpbrk(command, " \n") == NULL && *command != '-' &&
+		       FAIL("%s; if that is meant for %s, " QUOTE_HINT,
+			    error_text(), command);
 	if (a->key == NULL)
 		return FAIL("--sign is required");
 	return given['a'] != (given['m'] || given['t']) ||
@@ -222,10 +258,8 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 {
 	bool fits = a->count >= c->min && a->count <= c->max;
 
-	for (const struct option_row *o = options; o < options + COUNT(options);
-	     o++)
-		if (given[(int)o->id] && strchr(c->takes, o->id) == NULL)
-			return FAIL("%s does not take --%s", c->name, o->name);
+	if (!check_options(c, given))
+		return false;
 	if (a->at_once && a->batch > 0)
 		return FAIL("--at-once and --batch exclude each other");
 	if (a->json && (a->diff || a->metrics))
@@ -263,8 +297,8 @@ static int run(int argc, char **argv)
 	if (c != NULL && c->run == command_check && !given['w'])
 		a.wait_ms = CHECK_WAIT_MS;
 	/* `run df -h` must not end with status 0. */
-	if (ok && c != NULL && c->run == command_run && a.count > 0)
-		ok = check_run(&a, given);
+	if (c != NULL && c->run == command_run && a.count > 0)
+		ok = check_run(c, &a, given, ok);
 	if (ok && given['V'])
 		return puts("deploy " SEEDPEER_VERSION) < 0;
 	if (ok && given['h'])

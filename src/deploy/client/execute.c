@@ -6,8 +6,13 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
+
 #define TICKET_PATIENCE_MS 10000
 #define GRACE_MS 5000 /* for the answer of a command that has timed out */
+#define LATE_INPUT_MS 1000 /* from the start, for the writer of a pipe */
 
 static bool read_script(const char *operand, struct buf *script)
 {
@@ -17,6 +22,22 @@ static bool read_script(const char *operand, struct buf *script)
 		 ERR_SYSTEM)
 		return FAIL("cannot read the script: %m");
 	return script_prepare(script);
+}
+
+/* Warns if input is there by the deadline, and returns whether it did. It reads
+ * nothing, because the input may belong to a loop around this command. An open
+ * pipe alone is no input: ssh gives one to every command. */
+static bool warn_of_input(int64_t deadline_ms)
+{
+	struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
+	int bytes = 0;
+
+	if (isatty(input.fd) || poll(&input, 1, clock_left(deadline_ms)) <= 0 ||
+	    ioctl(input.fd, FIONREAD, &bytes) != 0 || bytes == 0)
+		return false;
+	SAY("standard input is not passed to the command; 'run -' reads a "
+	    "script from it");
+	return true;
 }
 
 static bool sign(struct asking *k, const struct buf *script, const char *key)
@@ -29,14 +50,18 @@ static bool sign(struct asking *k, const struct buf *script, const char *key)
 		     QUESTION_MAX));
 }
 
-/* Appends indented lines, and escapes all control characters but tabs. */
+/* Appends indented lines, and escapes all control characters but tabs. A line
+ * may end in CRLF, to which a terminal on the way adds another CR. */
 static void add_lines(struct buf *out, const char *text)
 {
-	for (size_t n; *text != '\0'; text += n + (text[n] == '\n')) {
-		n = strcspn(text, "\n");
+	for (size_t end; *text != '\0'; text += end + (text[end] == '\n')) {
+		size_t n = end = strcspn(text, "\n");
+
+		while (n > 0 && text[n - 1] == '\r' && text[end] == '\n')
+			n--;
 		buf_str(out, "\n    ");
 		for (size_t i = 0, length; i < n; i += length + 1) {
-			length = strcspn(text + i, "\t\n");
+			length = MIN(strcspn(text + i, "\t\n"), n - i);
 			buf_visible(out, text + i, length);
 			if (i + length < n)
 				buf_char(out, '\t');
@@ -81,12 +106,14 @@ int command_run(const struct arguments *a)
 {
 	static struct asking k;
 	static struct buf script;
-	int64_t deadline_ms;
+	int64_t deadline_ms, input_ms = clock_ms() + LATE_INPUT_MS;
+	bool input_done;
 	size_t passed = 0;
 	int status;
 
 	if (!read_script(a->operands[0], &script))
 		return EXIT_WITH(EXIT_USAGE);
+	input_done = strcmp(a->operands[0], "-") == 0 || warn_of_input(0);
 	if ((status = ask_open(&k, a, LANE_RUN, "")) != EXIT_DONE)
 		return status;
 	ask_compose(&k, QUESTION_TICKET, 0);
@@ -104,6 +131,8 @@ int command_run(const struct arguments *a)
 		passed += k.at[i].result == VERDICT_OK;
 	}
 	fflush(stdout);
+	if (!input_done && !fleet_interrupted)
+		warn_of_input(input_ms);
 	SAY("%zu of %zu machines succeeded%s", passed, k.fleet.count,
 	    k.sent && fleet_interrupted ? "; commands that have begun continue"
 					: "");

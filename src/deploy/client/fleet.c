@@ -4,6 +4,7 @@
 #include "io/os/clock.h"
 
 #include <poll.h>
+#include <strings.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -92,6 +93,24 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 	return EXIT_DONE;
 }
 
+/* Fails unless a machine has the name of n bytes. */
+static bool has_name(const struct fleet *f, const char *name, size_t n)
+{
+	const char *similar = NULL;
+
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
+		if (is_same_word(m->about.name, name, n))
+			return true;
+		if (strlen(m->about.name) == n &&
+		    strncasecmp(m->about.name, name, n) == 0)
+			similar = m->about.name;
+	}
+	error_set("the machine %.*s is unknown or lacks the tags", (int)n,
+		  name);
+	return similar != NULL &&
+	       FAIL("%s; did you mean %s?", error_text(), similar);
+}
+
 bool fleet_select(struct fleet *f, const struct arguments *a, const char *tags)
 {
 	const char *names = a->machines.data;
@@ -99,21 +118,21 @@ bool fleet_select(struct fleet *f, const struct arguments *a, const char *tags)
 
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
 		if (tags_match(tags, m->about.tags) &&
-		    tags_match(a->tags.data, m->about.tags) &&
-		    (*names == '\0' || text_lists(names, ',', m->about.name,
-						  strlen(m->about.name))))
+		    tags_match(a->tags.data, m->about.tags))
 			f->machines[kept++] = *m;
 	f->count = kept;
-	for (size_t n, i; *names != '\0'; names += n + (names[n] == ',')) {
+	for (size_t n; *names != '\0'; names += n + (names[n] == ',')) {
 		n = strcspn(names, ",");
-		for (i = 0; i < kept && !text_lists(f->machines[i].about.name,
-						    ',', names, n);)
-			i++;
-		if (i == kept)
-			return FAIL(
-				"the machine %.*s is unknown or lacks the tags",
-				(int)n, names);
+		if (!has_name(f, names, n))
+			return false;
 	}
+	kept = 0;
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
+		if (a->machines.len == 0 ||
+		    text_lists(a->machines.data, ',', m->about.name,
+			       strlen(m->about.name)))
+			f->machines[kept++] = *m;
+	f->count = kept;
 	return kept > 0 || FAIL("no named machine has the tags");
 }
 

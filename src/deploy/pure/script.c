@@ -3,6 +3,26 @@
 #include "base/typed.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define PLAIN_SH "^(#![ \t]*((/usr)?/bin/(env +)?sh *)?\n)"
+
+/* Shell code that runs the text $s with the interpreter "$@".
+ *
+ * Scripts read $0 again, resolve it, and pass it to su, so it is a real file
+ * that every user can read. Its folder is new, because interpreters load
+ * modules from there. Memory comes first, because the disk may be full. The
+ * interpreter is called by name, because the folder may be mounted noexec.
+ *
+ * A second shell removes the file. It replaces the first, whose command line
+ * contains the script and would match a `pkill -f` in it. */
+static const char launcher[] =
+	"for d in /dev/shm /run /tmp; do "
+	"d=$(mktemp -d $d/seedpeer-run.XXXXXX 2>&1) || continue; "
+	"{ printf %s \"$s\" >$d/script; } 2>/dev/null && "
+	"chmod 755 $d/script $d && exec /bin/sh -c '"
+	"d=$1; shift; trap : HUP INT TERM; (exec \"$@\" $d/script); s=$?; "
+	"rm -f $d/script; rmdir $d 2>/dev/null; exit $s' sh $d \"$@\"; "
+	"rm -r $d; done; "
+	"echo cannot store the script in /dev/shm, /run or /tmp; exit 126\n";
 
 static void tidy(struct buf *script)
 {
@@ -12,6 +32,43 @@ static void tidy(struct buf *script)
 	for (script->len = 0; *text != '\0'; text++)
 		if (text[0] != '\r' || text[1] != '\n')
 			script->data[script->len++] = *text;
+}
+
+/* Appends n bytes as a shell word, without the blanks around them. */
+static void add_word(struct buf *out, const char *text, size_t n)
+{
+	char *copy = allocated(strndup(text, n));
+
+	while (n > 0 && strchr(" \t", copy[n - 1]) != NULL)
+		copy[--n] = '\0';
+	buf_char(out, ' ');
+	buf_shell_word(out, copy + strspn(copy, " \t"));
+	free(copy);
+}
+
+/* Replaces the script by shell code that runs it. As in the kernel, all of the
+ * first line that follows the interpreter is one argument. */
+static bool wrap(struct buf *script)
+{
+	struct buf code = { 0 };
+	const char *text = buf_said(script);
+	const char *program = text + 2 + strspn(text + 2, " \t");
+	size_t n = strcspn(program, " \t\n"), added;
+
+	buf_str(&code, "s=");
+	buf_shell_word(&code, text);
+	buf_str(&code, "; set --");
+	add_word(&code, program, n);
+	add_word(&code, program + n, strcspn(program + n, "\n"));
+	buf_fmt(&code, "; %s", launcher);
+	allocated((char *)buf_text(&code));
+	added = code.len - script->len;
+	buf_free(script);
+	*script = code;
+	return code.len <= SCRIPT_MAX || FAIL("a command must be shorter than "
+					      "%d bytes, and starting this "
+					      "script's interpreter adds %zu",
+					      SCRIPT_MAX, added);
 }
 
 bool script_prepare(struct buf *script)
@@ -30,10 +87,6 @@ bool script_prepare(struct buf *script)
 	text = buf_said(script);
 	if (text[strspn(text, " \t\n")] == '\0')
 		return FAIL("the command is empty");
-	/* sh would run a part of a script for another interpreter. */
-	return strncmp(text, "#!", 2) != 0 ||
-	       text_match("^(#! *(/usr)?/bin/(env +)?sh *\n)", text) > 0 ||
-	       FAIL("commands run in plain sh, which would ignore '%.*s'; use "
-		    "'set -e', or call that program",
-		    (int)strcspn(text, "\n"), text);
+	return strncmp(text, "#!", 2) != 0 || text_match(PLAIN_SH, text) > 0 ||
+	       wrap(script);
 }

@@ -1,6 +1,7 @@
 #include "engine/roster/selection.h"
 
 #include <string.h>
+#include <strings.h>
 
 bool list_has(const char *list, const char *item, size_t n)
 {
@@ -47,6 +48,22 @@ static bool has_name(struct selection s, const struct snapshot *list,
 	return false;
 }
 
+/* Appends a hint if a member has the name of n bytes in another case. */
+static void suggest_name(const struct snapshot *list, const char *name,
+			 size_t n, struct buf *why)
+{
+	for (size_t i = 0; i < list->count + list->absent; i++) {
+		struct about about = about_split(list->members[i].about);
+
+		if (strlen(about.name) == n &&
+		    strncasecmp(about.name, name, n) == 0 &&
+		    strncmp(about.name, name, n) != 0) {
+			buf_fmt(why, "; did you mean %s?", about.name);
+			return;
+		}
+	}
+}
+
 bool selection_check(struct selection s, const struct snapshot *list,
 		     struct buf *why)
 {
@@ -59,6 +76,7 @@ bool selection_check(struct selection s, const struct snapshot *list,
 			s.names);
 		if (list->doubt != NULL)
 			buf_fmt(why, "; %s", list->doubt);
+		suggest_name(list, s.names, n, why);
 		return false;
 	}
 	return true;

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -24,6 +25,7 @@
 #define PIPE_PIECES 4    /* as many as a pipe holds */
 #define FLOOD_PAUSE_MS 1 /* after each piece that is thrown away: 16 MB/s */
 #define LOOK_MS 20       /* how often we look where no pidfd can be had */
+#define REAP_MS 100      /* how often we look for orphans that have ended */
 #define LINGER_MS 500    /* for the output of children that are kept */
 #define EXIT_MS 100      /* for other children to end by themselves */
 #define KILL_MS 30000    /* SIGKILL waits for a slow disk; not for ever */
@@ -368,11 +370,41 @@ static bool is_running(pid_t pid)
 	return readlink(path, &first, 1) >= 0;
 }
 
+/* Returns the parent of a process, or 0. */
+static pid_t parent_of(pid_t pid)
+{
+	char path[32], line[128] = "";
+	const char *name_end;
+	int fd;
+
+	snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+	if ((fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
+		return 0;
+	(void)!read(fd, line, sizeof line - 1);
+	close_fd(&fd);
+	name_end = strrchr(line, ')'); /* PID (NAME) STATE PARENT */
+	return name_end != NULL && strlen(name_end) > strlen(") S ")
+		       ? (pid_t)strtol(name_end + strlen(") S "), NULL, 10)
+		       : 0;
+}
+
+static bool is_descendant(pid_t pid)
+{
+	pid_t self = getpid();
+
+	while ((pid = parent_of(pid)) > 0)
+		if (pid == self)
+			return true;
+	return false;
+}
+
 /* Sends the signal once to each process of the program's session (getsid) or
- * group (getpgid). Returns whether one of them is still running. No system call
- * addresses a session, so without /proc this reaches only the group. */
+ * group (getpgid), and to the descendants that a timeout ends. Returns whether
+ * one of them is still running. No system call addresses a session, so without
+ * /proc this reaches only the group. */
 static bool signal_all(const struct run *r, pid_t (*id_of)(pid_t), int number)
 {
+	bool descendants = r->s->adopts_orphans && r->end->timed_out;
 	bool running = false;
 	DIR *all;
 
@@ -383,7 +415,9 @@ static bool signal_all(const struct run *r, pid_t (*id_of)(pid_t), int number)
 	for (const struct dirent *e; (e = readdir(all)) != NULL;) {
 		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
 
-		if (pid > 0 && id_of(pid) == r->pid &&
+		if (pid > 0 &&
+		    (id_of(pid) == r->pid ||
+		     (descendants && is_descendant(pid))) &&
 		    kill(pid, getpgid(pid) == r->pid ? 0 : number) == 0)
 			running |= is_running(pid);
 	}
@@ -475,6 +509,17 @@ static void look_whether_ended(struct run *r)
 	r->deadline_ms = clock_ms() + grace_ms(r);
 }
 
+/* Reaps as init would, because a script may wait for a process to vanish. */
+static void reap_orphans(const struct run *r)
+{
+	siginfo_t info = { 0 };
+
+	while (r->s->adopts_orphans &&
+	       waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+	       info.si_pid != 0 && info.si_pid != r->pid)
+		waitpid(info.si_pid, NULL, 0);
+}
+
 /* A descriptor of -1 is not looked at; an error leaves revents 0. */
 static void wait_and_serve(struct run *r)
 {
@@ -489,6 +534,9 @@ static void wait_and_serve(struct run *r)
 
 	if (left > LOOK_MS && r->pid_fd < 0 && !r->ended)
 		left = LOOK_MS;
+	/* The time of poll also stands still during a suspend. */
+	if (left > REAP_MS && r->s->adopts_orphans)
+		left = REAP_MS;
 	if (poll(fds, 4, left) <= 0)
 		return;
 	if (fds[0].revents != 0)
@@ -557,6 +605,8 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 	enum err e;
 
 	*end = (struct spawn_end){ 0 };
+	if (s->adopts_orphans)
+		(void)prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L);
 	e = start(&r);
 	if (e != ERR_OK)
 		return e;
@@ -564,6 +614,7 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 	while (!is_over(&r)) {
 		wait_and_serve(&r);
 		look_whether_ended(&r);
+		reap_orphans(&r);
 		if (keeps_children(&r))
 			tie(r.lifeline, 0);
 		if (!r.ended && clock_ms() >= r.deadline_ms) {
@@ -572,6 +623,7 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 		}
 	}
 	clear_away(&r);
+	reap_orphans(&r);
 	cut_lifeline(&r);
 	return ERR_OK;
 }

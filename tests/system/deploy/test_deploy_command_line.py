@@ -31,6 +31,8 @@ def test_usage_errors_name_their_cause(net):
         "status --d": "does not take --dry-run", "status --m a": "does not take --machine",
         "run true --all": "--sign is", "run true --sign k": "give either", "check a": "usage: ch",
         "run df / --all --sign k": "in quotes", "run df -h --all --sign k": "in quotes",
+        "run ls -la --all --sign k": "option '-la'; if that is meant for ls, put",
+        "run sh -c date --all --sign k": "in quotes", "run rm --force --all": "in quotes",
         "run true --all --tag a=b --sign k": "give either", "run --all --sign k": "usage: run",
         "run - --all --sign k": "the command is empty", "check --sign k": "does not take --sign",
         "agent x": "usage: agent", "setup": "usage: setup FILE",

@@ -23,13 +23,13 @@ def begin(fleet, command, *words, **how):
 
 
 @contextlib.contextmanager
-def running(fleet, first=":"):
+def running(fleet, first=":", **how):
     """Yields a `run` whose command lasts until the end of the block, and then notes "end"."""
     hold = fleet.work / "hold"
     hold.touch()
     try:
         process = begin(fleet, f"{first}; echo $$ >{hold}; while [ -e {hold} ]; do sleep 0.05; "
-                               f"done; echo end | tee -a {fleet.work}/notes")
+                               f"done; echo end | tee -a {fleet.work}/notes", **how)
         process.script = int(wait_until(hold.read_text, 30, "the command begins"))
         yield process
     finally:
@@ -74,9 +74,9 @@ def test_status_and_output_come_back_as_text_and_then_leave_the_network(net):
     assert row["truncated"] and len(row["output"]) == 32768
     assert row["output"].endswith("20000\n??\033")
     done = fleet.first.deploy("run", "-", "--all", "--sign", fleet.key,
-                              input=b"printf '\\033[2J\\tx\\r\\nb  ok'\r\nexit 3\r\n")
+                              input=b"printf '\\033[2J\\tx\\ry\\r\\r\\nb  ok'\r\nexit 3\r\n")
     assert (done.returncode, done.stdout) == (
-        1, b"a  failed (status 3)\n    \\x1b[2J\tx\\r\n    b  ok\n")
+        1, b"a  failed (status 3)\n    \\x1b[2J\tx\\ry\n    b  ok\n")
     wait_until(lambda: not fleet.first.stored("answer"), 10, "the output is deleted")
     assert not fleet.first.stored("question") and fleet.status().summary == "0"
     fleet.run(f"#{'x' * 16000}\n: the end").expect("0 ok")
@@ -91,7 +91,7 @@ def test_only_the_selected_machines_that_are_live_run_it(net):
     note = f"echo -n x >>{fleet.root}/runs"
     fleet.run(note, "--tag", "role=shop").expect("0 ok ok")
     fleet.run(note, "--machine", "b").expect("0 ok")
-    fleet.run(note, "--machine", "a", "--machine", "z").expect("1")
+    assert "mean b?" in fleet.run(note, "--machine", "a", "--machine", "B").expect("1").stderr
     fleet.run(note, key=fleet.work / "missing").expect("2")
     fleet.hosts[1].stop_agent()
     fleet.power_off(fleet.hosts[2])
@@ -138,9 +138,13 @@ def test_the_root_process_takes_its_name_from_its_own_configuration(net):
 @pytest.mark.slow
 def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net):
     fleet = Solo(net)
-    row = fleet.run("echo $$; trap '' TERM; sleep 99", "--all", "--wait", SHORT_WAIT)["a"]
+    kept = int(fleet.run("setsid sleep 99 >&- 2>&- & echo $!").expect("0 ok")["a"]["output"])
+    row = fleet.run("echo $$; trap '' TERM; (setsid sleep 99 & echo $!); setsid sleep 99 & "
+                    "echo $!; wait", "--all", "--wait", SHORT_WAIT)["a"]
+    assert os.path.exists(f"/proc/{kept}/exe")
+    os.kill(kept, signal.SIGKILL)
     assert (row["result"], row["status"]) == ("timeout", None)
-    assert not os.path.exists(f"/proc/{int(row['output'])}")
+    assert [os.path.exists(f"/proc/{pid}/exe") for pid in row["output"].split()] == [False] * 3
     go = fleet.work / "go"
     argv = fleet.first.argv("run", f"until [ -e {go} ]; do sleep 0.1; done", "--all",
                             "--sign", fleet.key)
@@ -148,6 +152,30 @@ def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net
         terminal.wait(r"0 of 1 machines done; waiting for a \([1-9]")
         go.touch()
         assert terminal.process.wait() == 0
+
+
+@pytest.mark.slow
+def test_orphans_are_reaped_and_a_suspend_counts_against_the_wait(net, clock):
+    fleet = Solo(net)
+    fleet.restart_agent(env=clock.env)
+    orphan = "pid=$(sleep 0.1 & echo $!); while kill -0 $pid; do sleep 0.05; done 2>&-"
+    with running(fleet, orphan) as run:
+        clock(0, uptime=3600)
+        wait_until(lambda: not os.path.exists(f"/proc/{run.script}"))
+    finish(run).expect("1 timeout")
+
+
+def test_input_causes_a_warning_and_stays_unread(net):
+    fleet, (reader, writer) = Solo(net), os.pipe()
+    with open(reader, "rb", buffering=0) as source, open(writer, "wb", buffering=0) as sink:
+        assert "input" not in fleet.run("true", input=None, stdin=source).expect("0 ok").stderr
+        with running(fleet, stdin=source) as run:
+            sink.write(b"late")
+        assert finish(run).expect("0 ok").stderr.count("input is not passed") == 1
+        assert fleet.run("true", input=None, stdin=source).stderr.count("input is not passed") == 1
+        sink.close()
+        assert source.read() == b"late"
+        assert "input" not in fleet.run("true", input=None, stdin=source).stderr
 
 
 @pytest.mark.slow
@@ -261,5 +289,8 @@ def test_an_agent_that_gives_no_ticket_never_runs_the_command(net):
 def test_a_command_runs_as_root_on_a_full_disk(net):
     fleet = Solo(net)
     fill = 'mount -t tmpfs -o size=64k,mode=700 full a/agent; ! cp /dev/zero a/agent/log'
+    fill += '; mount --bind a/agent /dev/shm; mount -t tmpfs -o noexec run /run'
     fleet.restart_agent(prefix=["unshare", "-m", "sh", "-ec", fill + '; exec "$@"', "sh"])
+    row = fleet.run("#!/bin/bash\necho ${0%.*} /dev/shm/seedpeer-*")["a"]
+    assert row["output"] == "/run/seedpeer-run /dev/shm/seedpeer-*\n"
     assert fleet.run(f"rm {fleet.first.directory}/agent/log; id -u")["a"]["output"] == "0\n"

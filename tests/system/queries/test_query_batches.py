@@ -34,6 +34,7 @@ def test_members_are_selected_by_name_and_tag(net, has_key):
     for more in [], ["--batch", "1"]:
         assert run(*QUERY, "--machine", "a", "--machine", "b", *more).texts() == (
             1, "", "peer: no member is named b\n")
+    assert run(*QUERY, "--machine", "aB").texts()[2].endswith("aB; did you mean ab?\n")
     assert take_trace(net) == []
     assert members("--machine", "ab") == (0, ["ab"])
     assert members("--tag", "z=1") == (0, ["a", "ab"])

@@ -1,5 +1,4 @@
 #include "deploy/pure/asked.h"
-#include "deploy/pure/script.h"
 #include "deploy/pure/ticket.h"
 
 #include "test.h"
@@ -48,33 +47,6 @@ TEST(a_script_may_contain_a_signature)
 	assert_string_equal(q.signature, SIGNATURE_BEGIN "y");
 	assert_string_equal(hash_text(q.ticket).s, NUMBER);
 	assert_int_equal(q.life_ms, 5);
-}
-
-TEST(scripts_as_people_save_them)
-{
-	static const char *const rows[][2] = {
-		{ "true", "true\n" },
-		{ "true\r", "true\n" },
-		{ "\xef\xbb\xbf#!/bin/sh\r\ny\rz\r\n", "#!/bin/sh\ny\rz\n\n" },
-		{ "#! /usr/bin/env sh\ntrue", "#! /usr/bin/env sh\ntrue\n" },
-		{ "#!/bin/bash\ntrue", NULL },
-		{ "#!/bin/sh -e\ntrue", NULL },
-		{ "\xff\xfe", NULL },
-		{ " \r\n", NULL },
-	};
-	struct buf script = { 0 };
-
-	for (size_t i = 0; i < COUNT_OF(rows); i++, buf_reset(&script)) {
-		buf_str(&script, rows[i][0]);
-		assert_int_equal(script_prepare(&script),
-				 rows[i][1] != NULL);
-		if (rows[i][1] != NULL)
-			assert_string_equal(buf_said(&script), rows[i][1]);
-	}
-	buf_fmt(&script, "%*s", SCRIPT_MAX - 1, ":");
-	assert_true(script_prepare(&script));
-	assert_false(script_prepare(&script));
-	buf_free(&script);
 }
 
 TEST(only_a_live_agent_that_takes_questions_is_asked)

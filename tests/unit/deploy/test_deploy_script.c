@@ -1,0 +1,96 @@
+#include "deploy/pure/script.h"
+
+#include "io/os/spawn.h"
+#include "test.h"
+
+#include <sys/wait.h>
+
+TEST(scripts_as_people_save_them)
+{
+	static const char *const rows[][2] = {
+		{ "true", "true\n" },
+		{ "true\r", "true\n" },
+		{ "\xef\xbb\xbf#!/bin/sh\r\ny\rz\r\n", "#!/bin/sh\ny\rz\n\n" },
+		{ "#! /usr/bin/env sh\ntrue", "#! /usr/bin/env sh\ntrue\n" },
+		{ "#!\ntrue", "#!\ntrue\n" },
+		{ "\n#!/bin/bash", "\n#!/bin/bash\n" },
+		{ "\xff\xfe", NULL },
+		{ " \r\n", NULL },
+	};
+	struct buf script = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++, buf_reset(&script)) {
+		buf_str(&script, rows[i][0]);
+		assert_int_equal(script_prepare(&script), rows[i][1] != NULL);
+		if (rows[i][1] != NULL)
+			assert_string_equal(buf_said(&script), rows[i][1]);
+	}
+	buf_fmt(&script, "%*s", SCRIPT_MAX - 1, ":");
+	assert_true(script_prepare(&script));
+	assert_false(script_prepare(&script));
+	buf_reset(&script);
+	buf_fmt(&script, "#!/bin/bash\n%*s", SCRIPT_MAX - 100, ":");
+	assert_false(script_prepare(&script));
+	buf_free(&script);
+}
+
+/* Prepares a script, and runs it as an agent does. */
+static struct spawn_end run(const char *text)
+{
+	struct buf script = { 0 };
+	char *argv[] = { "/bin/sh", "-c", "--", NULL, NULL };
+	struct spawn how = { argv, (char *[]){ "PATH=/usr/bin:/bin", NULL },
+			     .output_max = 1000, .timeout_ms = 60000,
+			     .stop_fd = -1 };
+	struct spawn_end end;
+
+	buf_str(&script, text);
+	assert_true(script_prepare(&script));
+	argv[3] = (char *)buf_text(&script);
+	assert_int_equal(spawn_run(&how, &end), ERR_OK);
+	buf_free(&script);
+	return end;
+}
+
+#define AWKWARD "#!/bin/cat\n'\\'' \"$s\" `id` %s \\n\nEOF\nE\xc3\xa4\x81\n"
+
+TEST(a_script_runs_as_its_first_line_says)
+{
+	static const struct {
+		const char *script, *output; /* NULL: any */
+		int status;
+	} rows[] = {
+		{ "#!/bin/bash\ncat; echo {1..2} $#; exit 3", "1 2 0\n", 3 },
+		{ "#! \t/usr/bin/env\tbash \r\necho {1..2}", "1 2\n", 0 },
+		{ "#!/bin/sh -e\necho a; false; echo b", "a\n", 1 },
+		{ "#!/usr/bin/printf  a  $b';%.0s \n", "a  $b';", 0 },
+		{ AWKWARD, AWKWARD "\n", 0 },
+		{ "#!/bin/bash\nwc -l <$0\necho ${BASH_SOURCE/$0/same}",
+		  "3\nsame\n", 0 },
+		{ "#!/bin/bash\nstat -c %a $0 ${0%/*}", "755\n755\n", 0 },
+		{ "#!/bin/sh -u\nls /proc/$$/fd | grep '^[3-9]'", "", 1 },
+		{ "#!/bin/bash\ngrep -c needle /proc/$PPID/cmdline", "0\n", 1 },
+		{ "#!/bin/bash\nkill -KILL $$", NULL, 137 },
+		{ "#!/missing\ntrue", NULL, 127 },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct spawn_end end = run(rows[i].script);
+
+		if (rows[i].output != NULL)
+			assert_string_equal(buf_said(&end.output),
+					    rows[i].output);
+		assert_int_equal(WEXITSTATUS(end.status), rows[i].status);
+		buf_free(&end.output);
+	}
+}
+
+TEST(the_file_of_a_script_is_removed_even_after_sigterm)
+{
+	struct spawn_end end =
+		run("#!/bin/bash\nprintf '%s\\0' ${0%/*}; kill 0");
+
+	assert_non_null(strstr(buf_said(&end.output), "/seedpeer-run."));
+	assert_int_equal(access(buf_said(&end.output), F_OK), -1);
+	buf_free(&end.output);
+}
