@@ -87,6 +87,8 @@ bool script_prepare(struct buf *script)
 	text = buf_said(script);
 	if (text[strspn(text, " \t\n")] == '\0')
 		return FAIL("the command is empty");
-	return strncmp(text, "#!", 2) != 0 || text_match(PLAIN_SH, text) > 0 ||
-	       wrap(script);
+	if (strncmp(text, "#!", 2) != 0 || text_match(PLAIN_SH, text) > 0)
+		return true;
+	script->len--; /* the added newline would be data for some scripts */
+	return wrap(script);
 }
