@@ -69,7 +69,7 @@ static bool pack_source(struct bundle *b, const char *source, const char *key)
 	if (!archive_pack(root, b->release.target.outside_links, b->content,
 			  &b->release.content))
 		return false;
-	warn_of_source(&b->release, b->content, key);
+	warn_of_source(&b->release, root, b->content, key);
 	return true;
 }
 

@@ -83,7 +83,7 @@ static struct result *result_for(struct courier *c, const char *name,
 			     key_of_machine(name, c->self.about.name).text));
 	if (*stored->error == '\0' && published.serial == stored->serial)
 		result_fail(&r->result, published.failed_serial,
-			    published.error);
+			    published.error, published.blame);
 	return &r->result;
 }
 
@@ -284,7 +284,8 @@ static bool deliver(struct courier *c, const struct release *r,
 		reply->outcome = OUTCOME_FAILED;
 		reply->result = *result_for(c, r->name, &reply->result);
 		error_set("content: %s", error_text());
-		result_fail(&reply->result, r->serial, error_text());
+		result_fail(&reply->result, r->serial, error_text(),
+			    BLAME_MACHINE);
 	} else if (offer_reports_progress(c->chosen, clock_ms())) {
 		report_progress(c, c->chosen->fetched);
 	} else if (errno != ECANCELED && errno != ENOENT) {
@@ -312,7 +313,8 @@ static void try_offer(struct courier *c, struct offer *o)
 	    reply.outcome == OUTCOME_FINAL || reply.outcome == OUTCOME_FAILED)
 		*result = reply.result;
 	if (reply.outcome == OUTCOME_REFUSED && o->outcome != OUTCOME_REFUSED) {
-		result_fail(result, r->serial, reply.result.error);
+		result_fail(result, r->serial, reply.result.error,
+			    reply.result.blame);
 		SAY("%s: %s", r->name, reply.result.error);
 	}
 	offer_note(o, reply.outcome, c->offers, clock_ms());

@@ -276,7 +276,7 @@ static bool roll_out(struct push *p)
 static void print(const struct push *p)
 {
 	struct buf changed = { 0 };
-	bool maybe_old = false;
+	bool maybe_old = false, warned = false;
 
 	for (size_t i = 0; i < p->fleet.count; i++) {
 		struct machine m = p->fleet.machines[i];
@@ -291,6 +291,11 @@ static void print(const struct push *p)
 		fleet_print(&p->fleet, p->release->name, &m, v);
 		if (m.result.changed)
 			buf_fmt(&changed, " %s", m.about.name);
+		if (v == VERDICT_APPLIED && *m.result.dropped != '\0' &&
+		    !warned) {
+			warn_of_set_ids(m.result.dropped, m.about.name);
+			warned = true;
+		}
 		/* 0.6.0 may refuse a link or a signer before it can say why. */
 		maybe_old |= strstr(m.result.error, "may leave the content") !=
 				     NULL ||
@@ -325,16 +330,17 @@ static bool upload(struct push *p)
 
 static int execute(struct push *p)
 {
+	char cause[ERROR_MAX];
 	bool ok;
 
 	fleet_catch_signals();
 	ok = upload(p) && roll_out(p);
+	FORMAT(cause, "%s", ok ? "" : error_text()); /* a warning replaces it */
 	progress_show("");
 	count(p);
 	print(p);
 	SAY("%zu of %zu machines applied %s%s%s", p->tally.of[VERDICT_APPLIED],
-	    p->tally.total, p->release->version, ok ? "" : "; ",
-	    ok ? "" : error_text());
+	    p->tally.total, p->release->version, ok ? "" : "; ", cause);
 	if (p->tally.of[VERDICT_SUPERSEDED] > 0)
 		SAY("a later release is installed; if there was no other push, "
 		    "check the clock");

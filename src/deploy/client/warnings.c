@@ -2,6 +2,7 @@
 
 #include "base/typed.h"
 #include "deploy/client/tool.h"
+#include "deploy/disk/tree.h"
 #include "io/os/files.h"
 
 #define KEY_MAX 16384
@@ -20,7 +21,24 @@ static bool contains(FILE *file, const struct buf *key)
 	return false;
 }
 
-void warn_of_source(const struct release *r, FILE *content, const char *key)
+void warn_of_set_ids(const char *file, const char *where)
+{
+	SAY("warning: dropped the setuid or setgid bit of %s (%s); to keep it, "
+	    "name the mode in prepare, as in chmod 4755",
+	    file, where);
+}
+
+static bool check_set_ids(void *target, const struct tree_node *node)
+{
+	if (S_ISREG(node->stat.st_mode) &&
+	    target_drops_set_ids(target, node->stat.st_mode, node->depth == 0))
+		warn_of_set_ids(node->depth > 0 ? node->path : node->name,
+				"in the source");
+	return true;
+}
+
+void warn_of_source(const struct release *r, const char *root, FILE *content,
+		    const char *key)
 {
 	char path[PATH_MAX], *suffix;
 	struct buf text = { 0 };
@@ -29,6 +47,11 @@ void warn_of_source(const struct release *r, FILE *content, const char *key)
 	if (r->content.size <= sizeof "d 755 0 .")
 		SAY("warning: the source is empty, and replaces %s",
 		    r->target.path);
+	if (r->target.keep_quoted)
+		SAY("warning: keep: each word in the quotes is a pattern; "
+		    "write ? for a space in a name");
+	tree_walk(root, (struct tree_visitor){ check_set_ids,
+					       (void *)&r->target, false });
 	FORMAT(path, "%s", key != NULL ? key : "");
 	if ((suffix = strrchr(path, '.')) != NULL &&
 	    strcmp(suffix, ".pub") == 0)

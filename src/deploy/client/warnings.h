@@ -4,8 +4,12 @@
 
 #include "deploy/client/network.h"
 
-/* Warns if the content is empty, or has the private key. `key` may be NULL. */
-void warn_of_source(const struct release *r, FILE *content, const char *key);
+/* Warns if the source at `root` is empty, or has set-id bits or the private
+ * key, and if `keep` is ambiguous. `key` may be NULL. */
+void warn_of_source(const struct release *r, const char *root, FILE *content,
+		    const char *key);
+/* Warns that a file is installed without its set-id bits. */
+void warn_of_set_ids(const char *file, const char *where);
 /* Names the stable releases that a new list of signers does not permit. */
 void warn_of_revocation(seedpeer *p, const struct release *r, FILE *content);
 

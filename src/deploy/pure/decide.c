@@ -1,5 +1,6 @@
 #include "deploy/pure/decide.h"
 
+#include <errno.h>
 #include <sys/param.h>
 
 /* Refuses a serial from the future, which would block all later releases. A
@@ -18,12 +19,17 @@ static bool check_clock(uint64_t serial, const struct evidence *e)
 
 enum outcome decide_admission(const struct release *r,
 			      const struct record *record,
-			      const struct evidence *e)
+			      const struct evidence *e, uint64_t *blame)
 {
 	if (record != NULL && r->serial <= record->installed.release.serial)
 		return OUTCOME_OUTDATED;
-	if (!e->verified || !check_clock(r->serial, e))
+	*blame = e->verified || e->unable ? BLAME_MACHINE : BLAME_RELEASE;
+	if (!e->verified)
 		return OUTCOME_REFUSED;
+	if (!check_clock(r->serial, e)) {
+		*blame = BLAME_CLOCK;
+		return OUTCOME_REFUSED;
+	}
 	if (*r->target.unknown != '\0') {
 		error_set("agent: too old for this target: %s",
 			  r->target.unknown);
@@ -39,6 +45,12 @@ enum outcome decide_admission(const struct release *r,
 	    (record->damaged || record_is_final(record, r->serial)))
 		return OUTCOME_FINAL;
 	return OUTCOME_ACCEPTED;
+}
+
+bool decide_disk_fault(int error)
+{
+	return error == ENOSPC || error == EDQUOT || error == EROFS ||
+	       error == EIO;
 }
 
 static bool overlap(const struct installation *a, const struct installation *b)

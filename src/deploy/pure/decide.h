@@ -36,12 +36,16 @@ struct evidence {
 	struct about machine;
 	int64_t now_ms, signers_ms; /* the latter: when that file was written */
 	struct claims claims;
+	bool unable; /* a fault of this machine has prevented verification */
 };
 
-/* Decides whether to install a release. `record` is NULL for a new target. */
+/* Decides whether to install a release. `record` is NULL for a new target.
+ * After a refusal, the error and *blame say why. */
 enum outcome decide_admission(const struct release *r,
 			      const struct record *record,
-			      const struct evidence *e);
+			      const struct evidence *e, uint64_t *blame);
+/* Returns whether this errno means that a disk is full or failing. */
+bool decide_disk_fault(int error);
 /* Checks that the attempt's path overlaps no other target in the list. */
 bool decide_overlap(const struct record *r, const struct record *list);
 /* Returns whether the attempt replaces content that this target installed. */

@@ -32,8 +32,10 @@ static const struct field result_fields[] = {
 	{ "edited", FLAG, AT(result, edited), NULL },
 	{ "failed_serial", NUMBER, AT(result, failed_serial), NULL },
 	{ "error", TEXT, AT(result, error), NULL },
+	{ "blame", OPTIONAL_NUMBER, AT(result, blame), NULL },
 	{ "run", OPTIONAL_TEXT, AT(result, run), NULL },
 	{ "aside", OPTIONAL_TEXT, AT(result, aside), NULL },
+	{ "dropped", OPTIONAL_TEXT, AT(result, dropped), NULL },
 	{ 0 },
 };
 
@@ -64,6 +66,8 @@ static const struct field record_fields[] = {
 	{ "machine", TEXT, AT(record, machine), NULL },
 	{ "signer", OPTIONAL_TEXT, AT(record, signer), NULL },
 	{ "cause", TEXT, AT(record, cause), NULL },
+	{ "blame", OPTIONAL_NUMBER, AT(record, blame), NULL },
+	{ "dropped", OPTIONAL_TEXT, AT(record, dropped), NULL },
 	{ "contact", OPTIONAL_TEXT, AT(record, contact), NULL },
 	{ "patience_ms", OPTIONAL_NUMBER, AT(record, patience_ms), NULL },
 	{ "resume", OPTIONAL_NUMBER, AT(record, resume), NULL },
@@ -147,12 +151,30 @@ char *record_encode(const struct record *r)
 	return encode(&out, record_fields, r);
 }
 
+/* Agents up to 0.8.0 state no blame, so it must be read from their errors. */
+static enum blame blame_of_old_error(const char *error)
+{
+	if (strstr(error, LINE_DOWN) != NULL)
+		return BLAME_LINE;
+	if (text_match("( restored|agent: interrupted)", error) >= 0)
+		return BLAME_RELEASE;
+	if (text_match("(^(tags|content|agent):|No space left on device|"
+		       "Disk quota exceeded|Read-only file system|"
+		       "Input/output error|this target needs an agent of)",
+		       error) >= 0)
+		return BLAME_MACHINE;
+	return errors_share_step(error, "clock:") ? BLAME_CLOCK : BLAME_RELEASE;
+}
+
 bool result_decode(struct result *r, const char *json)
 {
-	if (json != NULL && parse(json, result_fields, r))
-		return true;
-	memset(r, 0, sizeof *r);
-	return false;
+	bool ok = json != NULL && parse(json, result_fields, r);
+
+	if (!ok)
+		memset(r, 0, sizeof *r);
+	else if (r->blame == BLAME_NONE && *r->error != '\0')
+		r->blame = blame_of_old_error(r->error);
+	return ok;
 }
 
 static bool parse_release(struct installation *i)
@@ -182,11 +204,13 @@ bool errors_share_step(const char *a, const char *b)
 	return strncmp(a, b, strcspn(b, ":")) == 0;
 }
 
-void result_fail(struct result *r, uint64_t serial, const char *error)
+void result_fail(struct result *r, uint64_t serial, const char *error,
+		 uint64_t blame)
 {
 	if (r->failed_serial != serial || !errors_share_step(r->error, error))
 		FORMAT(r->error, "%s", error);
 	r->failed_serial = serial;
+	r->blame = blame;
 }
 
 bool record_is_final(const struct record *r, uint64_t serial)

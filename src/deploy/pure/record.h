@@ -6,9 +6,19 @@
 #include "deploy/pure/release.h"
 
 #define RECORD_MAX (1 << 20)
+#define DROPPED_MAX 256
 #define NOT_RESTORED "; NOT restored" /* the end of an error */
 /* Follows the cause of a failure that says nothing about the release. */
 #define LINE_DOWN ", also with the old content, so it will be tried again"
+
+/* What has caused a failure. The numbers are stored and published. */
+enum blame {
+	BLAME_NONE,
+	BLAME_RELEASE,
+	BLAME_MACHINE, /* a fault of its own, before the swap */
+	BLAME_CLOCK,   /* its clock, or the signer's */
+	BLAME_LINE     /* the network was down with the old content too */
+};
 
 struct result {
 	uint64_t serial; /* of the installed release, or 0 */
@@ -18,8 +28,10 @@ struct result {
 	bool changed, removed, edited;
 	uint64_t failed_serial; /* of the last failure since then, or 0 */
 	char error[2 * ERROR_MAX + 128];
+	uint64_t blame;            /* an enum blame */
 	char run[DECIMAL_MAX + 1]; /* of the daemon that has published it */
 	char aside[ENTRY_PATH_MAX + 128]; /* where it has moved other files */
+	char dropped[DROPPED_MAX]; /* a file that has lost its set-id bits */
 };
 
 struct installation {
@@ -52,6 +64,8 @@ struct record {
 	char machine[ABOUT_NAME_MAX + 1];
 	char signer[SIGNER_MAX];
 	char cause[ERROR_MAX];   /* of its failure */
+	uint64_t blame;          /* for that; an enum blame */
+	char dropped[DROPPED_MAX]; /* see struct result */
 	char contact[ERROR_MAX]; /* what worked before it, until it is judged */
 	uint64_t patience_ms;    /* for that to work again */
 	uint64_t resume;         /* an enum resume */
@@ -73,8 +87,9 @@ bool result_decode(struct result *r, const char *json);
 bool record_decode(struct record *r, const char *json);
 
 bool errors_share_step(const char *a, const char *b);
-/* Notes a failure, unless that release last failed at the same step. */
-void result_fail(struct result *r, uint64_t serial, const char *error);
+/* Notes a failure. The text stays if that release last failed at that step. */
+void result_fail(struct result *r, uint64_t serial, const char *error,
+		 uint64_t blame);
 bool record_is_final(const struct record *r, uint64_t serial);
 /* Notes that the release of the attempt is not tried again. */
 void record_set_final(struct record *r);

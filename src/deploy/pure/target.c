@@ -59,6 +59,12 @@ unsigned target_set_ids(const struct target *t)
 	       (text_match(SETS("[2367]", "[ga]"), command) >= 0 ? 02000U : 0);
 }
 
+bool target_drops_set_ids(const struct target *t, unsigned mode, bool whole)
+{
+	mode &= whole && t->mode >= 0 ? ~(unsigned)t->mode & 06000 : 06000;
+	return mode != 0 && (mode & ~target_set_ids(t)) != 0;
+}
+
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1])
 {
 	int n = (int)strspn(*text, "abcdefghijklmnopqrstuvwxyz0123456789-");
@@ -129,12 +135,16 @@ static const char *character_fault(const char *p, bool first)
 
 /* Returns why `keep` would not mean what was typed, or NULL. All agents split
  * it at spaces and pass the words to fnmatch, so it cannot get more syntax. */
-static const char *keep_fault(const char *typed, const char *value)
+static const char *keep_fault(struct target *t, const char *typed,
+			      const char *value)
 {
 	const char *fault = NULL;
 
-	if (typed_quote(typed, strlen(typed), &(size_t){ 0 }) != '\0' &&
-	    strpbrk(value, " \t") != NULL)
+	t->keep_quoted =
+		typed_quote(typed, strlen(typed), &(size_t){ 0 }) != '\0' &&
+		strpbrk(value, " \t") != NULL;
+	/* Without a wildcard, the quotes are probably meant to group a name. */
+	if (t->keep_quoted && strpbrk(value, "*?[") == NULL)
 		return KEEP_QUOTES;
 	for (const char *p = value; *p != '\0' && fault == NULL; p++) {
 		size_t n = *p == '[' ? strcspn(p + 1, "] \t") + 1 : 0;
@@ -249,7 +259,7 @@ static bool parse_line(struct target *t, const char *line, unsigned number,
 	    STEPS) { /* in a command, the shell reads quotes and comments */
 		typed_value(value, &plain);
 		if (key == KEEP)
-			t->keep_fault = keep_fault(value, buf_said(&plain));
+			t->keep_fault = keep_fault(t, value, buf_said(&plain));
 		FORMAT(value, "%s", buf_text(&plain) != NULL ? plain.data : "");
 		buf_free(&plain);
 	}

@@ -25,6 +25,7 @@ struct target {
 	bool stay_direct;  /* stay_connected is given, so the relay will not do
 			    */
 	bool extended;     /* it has a key that 0.6.0 lacks */
+	bool keep_quoted;  /* several patterns are in one pair of quotes */
 	char unknown[128]; /* the error for the first unknown key */
 	const char *keep_fault; /* why it must not be signed, or NULL */
 };
@@ -43,6 +44,9 @@ bool target_name(const char **text, char name[TARGET_NAME_MAX + 1]);
  * to set. An archive must not bring them unasked, because its signer may have
  * no right to root. Content that `prepare` runs has that right anyway. */
 unsigned target_set_ids(const struct target *t);
+/* Returns whether a file of this mode has such a bit that the target does not
+ * ask for. `whole`: it is all of the content, so the key `mode` applies. */
+bool target_drops_set_ids(const struct target *t, unsigned mode, bool whole);
 const char *step_name(enum step step);
 /* Returns whether a machine with these tags has all that are wanted. */
 bool tags_match(const char *wanted, const char *tags);

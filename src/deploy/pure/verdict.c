@@ -67,7 +67,7 @@ bool verdict_is_awaited(const struct machine *m, enum verdict v, bool all)
 	if (m->passed_over && !m->begun)
 		return false;
 	return v == VERDICT_NO_ANSWER ||
-	       (v == VERDICT_FAILED && strstr(m->result.error, LINE_DOWN)) ||
+	       (v == VERDICT_FAILED && m->result.blame == BLAME_LINE) ||
 	       (v == VERDICT_ABSENT && m->offered && all);
 }
 
@@ -157,22 +157,9 @@ bool wave_is_untouched(const struct machine *m, const struct release *own)
 	       (m->announces && !m->begun && own->target.stay_connected);
 }
 
-/* Returns whether the error is the machine's own, from before the swap. */
-static bool cannot_judge(const char *error, bool ahead)
+static bool cannot_judge(const struct result *r, bool ahead)
 {
-	static const char *const causes[] = { "No space left on device",
-					      "Disk quota exceeded",
-					      "Read-only file system",
-					      "Input/output error",
-					      "this target needs an agent of" };
-	bool own = text_lists("tags content agent", ' ', error,
-			      strcspn(error, ":")) ||
-		   (!ahead && errors_share_step(error, "clock:"));
-
-	for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
-		own |= strstr(error, causes[i]) != NULL;
-	return own && strstr(error, " restored") == NULL &&
-	       strstr(error, "agent: interrupted") == NULL;
+	return r->blame == BLAME_MACHINE || (r->blame == BLAME_CLOCK && !ahead);
 }
 
 bool wave_may_go_on(const struct machine *m, enum verdict v, bool ahead)
@@ -180,7 +167,7 @@ bool wave_may_go_on(const struct machine *m, enum verdict v, bool ahead)
 	if (v == VERDICT_NO_ANSWER || v == VERDICT_ABSENT)
 		return m->passed_over && !m->begun;
 	return v == VERDICT_APPLIED ||
-	       (v == VERDICT_FAILED && cannot_judge(m->result.error, ahead));
+	       (v == VERDICT_FAILED && cannot_judge(&m->result, ahead));
 }
 
 size_t wave_next(struct machine *m, size_t count, size_t size, bool or_absent,

@@ -25,6 +25,7 @@ static bool enter(struct installer *in, struct record *r, enum phase phase)
 	if (records_save(&in->records, r))
 		return true;
 	r->phase = before;
+	r->blame = BLAME_MACHINE;
 	return false;
 }
 
@@ -58,6 +59,7 @@ static bool commit(struct installer *in, struct record *r, bool changed)
 	FORMAT(next.result.version, "%s", release->version);
 	FORMAT(next.result.signer, "%s", r->signer);
 	FORMAT(next.result.aside, "%s", r->result.aside);
+	FORMAT(next.result.dropped, "%s", r->dropped);
 	next.unsound = false;
 	next.new_parents = 0;
 	*next.contact = '\0';
@@ -339,6 +341,11 @@ static void report(struct record *r, const char *trouble, bool line_down)
 	else
 		return;
 	r->result.failed_serial = *r->result.error != '\0' ? serial : 0;
+	if (line_down)
+		r->result.blame = BLAME_LINE;
+	else
+		r->result.blame =
+			r->phase < PHASE_SWAP ? r->blame : BLAME_RELEASE;
 }
 
 void install_roll_back(struct installer *in, struct record *r)
@@ -434,8 +441,8 @@ static enum outcome fail(struct installer *in, struct record *r,
 	install_roll_back(in, r);
 	if (record_is_final(r, r->attempt.release.serial))
 		return OUTCOME_FINAL;
-	return strstr(r->result.error, LINE_DOWN) != NULL ? OUTCOME_POSTPONED
-							  : OUTCOME_FAILED;
+	return r->result.blame == BLAME_LINE ? OUTCOME_POSTPONED
+					     : OUTCOME_FAILED;
 }
 
 void install_resume(struct installer *in, struct record *r)
@@ -486,7 +493,9 @@ enum outcome install_release(struct installer *in, struct record *r,
 		FORMAT(earlier, "%s", r->cause);
 	}
 	if (!rescue(in, r)) {
-		result_fail(&r->result, release->serial, error_text());
+		result_fail(&r->result, release->serial, error_text(),
+			    decide_disk_fault(errno) ? BLAME_MACHINE
+						     : BLAME_RELEASE);
 		return OUTCOME_FAILED;
 	}
 	r->attempt = r->installed;
@@ -494,9 +503,13 @@ enum outcome install_release(struct installer *in, struct record *r,
 	r->backlog = e->claims.backlog;
 	FORMAT(r->machine, "%s", e->machine.name);
 	FORMAT(r->signer, "%s", e->signer);
-	*r->cause = '\0';
+	*r->cause = *r->dropped = '\0';
+	r->blame = BLAME_RELEASE;
+	errno = 0;
 	if (attempt(in, r))
 		return succeed(in, r, &previous);
+	if (decide_disk_fault(errno))
+		r->blame = BLAME_MACHINE;
 	/* Every machine receives each new result, so a retry keeps its text. */
 	return fail(in, r,
 		    errors_share_step(earlier, error_text()) ? earlier

@@ -24,6 +24,7 @@ struct record *records_add(struct records *all, const char *name,
 		    "and restart the agent",
 		    all->folder, name);
 		FORMAT(r->result.error, "%s", error_text());
+		r->result.blame = BLAME_MACHINE;
 		r->damaged = true;
 	}
 	FORMAT(r->name, "%s", name);

@@ -68,7 +68,8 @@ static void consider(struct installer *in, struct responder *responder,
 		evidence =
 			trust_verify(&release, in->config, in->records.scratch);
 		evidence.claims = q->claims;
-		reply->outcome = decide_admission(&release, r, &evidence);
+		reply->outcome = decide_admission(&release, r, &evidence,
+						  &reply->result.blame);
 	}
 	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_ADMIT &&
 	    r != NULL && install_is_postponed(in, r, release.serial))

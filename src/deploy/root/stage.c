@@ -3,6 +3,7 @@
 #include "deploy/channel.h"
 #include "deploy/disk/archive.h"
 #include "deploy/root/run.h"
+#include "io/os/files.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -12,12 +13,14 @@
 
 #define CAPABILITIES "security.capability"
 #define TAR_OPTIONS "TAR_OPTIONS"
+#define ROOM_MIN_BYTES (16 << 20)
 
 struct attributes {
 	uint64_t uid, gid;
 	const struct installation *attempt;
 	const struct place *place;
 	mode_t set_ids; /* see target_set_ids */
+	char *dropped;  /* see struct result */
 };
 
 static bool receive(int channel, FILE *copy, const struct sum *content)
@@ -75,6 +78,22 @@ static bool prepare(const struct place *p, const struct target *t)
 	return chdir("/") == 0 ? ok : FAIL("agent: %m");
 }
 
+/* Tests whether the folder's disk is full or failing. A step may have deleted
+ * what it could not finish, so a little room still counts as full. */
+static bool has_disk_fault(const char *folder)
+{
+	char path[PATH_MAX];
+	int fd, error;
+
+	FORMAT(path, "%s/seedpeer-XXXXXX", folder);
+	fd = mkostemp(path, O_CLOEXEC);
+	error = fd < 0 || unlink(path) != 0
+			? errno
+			: posix_fallocate(fd, 0, ROOM_MIN_BYTES);
+	files_close(fd);
+	return decide_disk_fault(error);
+}
+
 /* Resolves USER:GROUP, as names or numbers. A name alone implies its login
  * group. */
 static bool find_owner(const struct target *t, struct attributes *a)
@@ -109,6 +128,7 @@ static bool set_owner(const struct attributes *a, const struct tree_node *node)
 {
 	uid_t uid = node->stat.st_uid;
 	gid_t gid = node->stat.st_gid;
+	const char *name = node->depth > 0 ? node->path : a->place->name;
 	char path[PATH_MAX], saved[64];
 	ssize_t n;
 
@@ -120,10 +140,13 @@ static bool set_owner(const struct attributes *a, const struct tree_node *node)
 	if (node->depth == 0)
 		FORMAT(path, "%s", node->name);
 	if (S_ISREG(node->stat.st_mode) &&
-	    (node->stat.st_mode & 06000 & ~a->set_ids) != 0)
+	    target_drops_set_ids(&a->attempt->release.target,
+				 node->stat.st_mode, node->depth == 0)) {
 		SAY("%s: dropped a setuid or setgid bit that prepare does not "
 		    "name",
 		    a->attempt->path);
+		text_escape(a->dropped, DROPPED_MAX, name, strlen(name));
+	}
 	n = lgetxattr(path, CAPABILITIES, saved, sizeof saved);
 	return fchownat(node->folder, node->name, uid, gid,
 			AT_SYMLINK_NOFOLLOW) == 0 &&
@@ -155,11 +178,16 @@ static bool set_node(void *attributes, const struct tree_node *node)
 }
 
 /* Applies `owner` and `mode`, or those that preceded the first deployment. */
-static bool set_attributes(const struct installation *i, const struct place *p,
-			   char type)
+static bool set_attributes(struct record *r, const struct place *p, char type)
 {
+	const struct installation *i = &r->attempt;
 	const struct target *t = &i->release.target;
-	struct attributes a = { geteuid(), getegid(), i, p, target_set_ids(t) };
+	struct attributes a = { geteuid(),
+				getegid(),
+				i,
+				p,
+				.set_ids = target_set_ids(t),
+				.dropped = r->dropped };
 	int mode = t->mode;
 
 	if (tree_type((mode_t)i->mode) == type) {
@@ -213,7 +241,7 @@ static bool complete(struct record *r, const struct place *p)
 	return tree_walk_except(
 		       p->path, p->keep,
 		       (struct tree_visitor){ count_node, &earlier, false }) &&
-	       ((type != 'f' && type != 'd') || set_attributes(i, p, type)) &&
+	       ((type != 'f' && type != 'd') || set_attributes(r, p, type)) &&
 	       archive_fingerprint(p->staged, p->keep, &i->files) &&
 	       decide_replacement(
 		       r, tree_type(old.st_mode), type,
@@ -227,8 +255,14 @@ bool stage_content(struct record *r, const struct place *p, int channel)
 
 	if (!place_create(p))
 		return FAIL("path: %s", error_text());
-	if (release->content.size > 0 &&
-	    !(unpack(p, release, channel) && prepare(p, &release->target)))
+	if (release->content.size > 0 && !unpack(p, release, channel)) {
+		r->blame = BLAME_MACHINE;
 		return false;
+	}
+	if (release->content.size > 0 && !prepare(p, &release->target)) {
+		if (has_disk_fault(p->staging) || has_disk_fault(P_tmpdir))
+			r->blame = BLAME_MACHINE;
+		return false;
+	}
 	return complete(r, p) || FAIL("path: %s", error_text());
 }

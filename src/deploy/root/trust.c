@@ -162,10 +162,13 @@ static bool hand_over(struct handover *h, const char *scratch,
 
 static void take_back(const struct handover *h)
 {
+	int saved = errno;
+
 	if (h->memory >= 0)
 		close(h->memory);
 	else if (*h->path.text != '\0')
 		unlink(h->path.text);
+	errno = saved;
 }
 
 bool trust_signature(const struct signed_text *s, const char *config,
@@ -218,9 +221,12 @@ struct evidence trust_verify(const struct release *r, const char *config,
 	e.signers_ms = (int64_t)tree_stat(trust_beside(config, SIGNERS).text)
 			       .st_mtime *
 		       1000;
-	if (trust_machine(config, &e.machine))
-		e.verified = trust_signature(&s, config, scratch, e.signer);
-	else
+	errno = 0;
+	e.unable = !trust_machine(config, &e.machine);
+	if (e.unable)
 		error_set("agent: %s", error_text());
+	else
+		e.verified = trust_signature(&s, config, scratch, e.signer);
+	e.unable |= !e.verified && decide_disk_fault(errno);
 	return e;
 }

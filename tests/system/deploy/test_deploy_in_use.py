@@ -199,7 +199,11 @@ def test_files_are_moved_aside_within_their_subvolume(net):
 
 def test_the_setuid_and_setgid_bits_of_prepare_stay(solo):
     site = folder(solo.work / "site", a="", b="")
-    solo.applies(solo.target("app", prepare="chmod 4755 $NEW/a; chmod 2755 $NEW/b"), site)
+    (site / "a").chmod(0o4755)
+    pushed = solo.push(solo.target("app"), site).expect("0 applied")
+    assert "setgid bit of a (in the source)" in pushed.stderr
+    pushed = solo.push(solo.target("app", prepare="chmod 4755 $NEW/a; chmod 2755 $NEW/b"), site)
+    assert "setuid" not in pushed.expect("0 applied").stderr
     folder(solo.root, one="", two="")
     (solo.root / "two").chmod(0o4750)
     solo.applies(solo.target("one", prepare="chmod u+s $NEW"), "1")
@@ -219,12 +223,14 @@ def test_tar_brings_the_owners_of_an_archive_only_to_a_job(solo):
         archive.add(site / "unpack", "file", filter=built)
     solo.applies(solo.target("app", owner="12:34", prepare="sh $NEW/unpack $NEW $NEW"), site)
     folder(solo.work, unpack='tar -xf "$NEW"; mv file "$NEW"')
-    solo.applies(solo.target("one", prepare=f"sh {solo.work}/unpack"), site / "a.tar")
+    pushed = solo.push(solo.target("one", prepare=f"sh {solo.work}/unpack"), site / "a.tar")
+    assert "setgid bit of one (a)" in pushed.expect("0 applied").stderr
     assert stat.S_IMODE((solo.root / "one").stat().st_mode) == 0o755
     assert "one: dropped a setuid" in solo.first.agent.err()
     for name, more, mode in ("plain", "", 0o755), ("asked", "; chmod 4755 $NEW", 0o4755):
         target = solo.target(name, prepare=f"tar -xf $NEW; mv file $NEW{more}")
-        solo.applies(target, site / "a.tar")
+        pushed = solo.push(target, site / "a.tar").expect("0 applied")
+        assert ("setuid" in pushed.stderr) == (mode == 0o755)
         assert stat.S_IMODE((solo.root / name).stat().st_mode) == mode
     solo.applies(solo.target("job", prepare=f"sh $NEW {site} {solo.work}"), site / "unpack")
     assert [path.stat().st_uid for path in (solo.app / "file", solo.root / "one",

@@ -103,8 +103,8 @@ def test_a_misleading_keep_is_refused_only_before_it_is_signed(solo):
             assert_refused(solo.first.deploy(*words, target, site), cure)
     solo.applies(Release(target, entry("d", "."), solo.key))
 
-    target = solo.target("app", keep="my?files a[,]b [{]c}")
-    solo.applies(target, site)
+    target = solo.target("app", keep='"my?files a[,]b [{]c}"')
+    assert "each word in the quotes" in solo.push(target, site).expect("0 applied").stderr
     kept = dict.fromkeys(("my files", "a,b", "{c}"), "data")
     folder(solo.app, **kept)
     solo.applies(target, folder(site, page="2"))

@@ -103,6 +103,24 @@ def test_the_trial_passes_over_a_machine_that_cannot_store_the_content(net):
         assert outcome.expect("1 failed applied applied")["a"]["error"].startswith("content: ")
 
 
+def test_a_full_disk_is_measured_and_not_read_from_the_error(net):
+    fleet = OperatedFleet(net, "a", "b")
+    a, disk = fleet.first, fleet.work / "disk"
+    disk.mkdir()
+
+    def push(prepare):
+        target = fleet.target("app", path=disk / "app", prepare=prepare)
+        return fleet.release("1", target=target)
+    push("echo No space left on device; false").expect("1 failed skipped")
+    for options, step in ("size=1m", "prepare"), ("ro", "path"):
+        a.stop_agent()
+        a.enter = ["unshare", "-m", "sh", "-ec",
+                   f'mount -t tmpfs -o {options},mode=755 small {disk}; exec "$@"', "sh"]
+        a.start_agent()
+        outcome = push("head -c 2M /dev/zero 2> /dev/null > large || { rm large; false; }")
+        assert outcome.expect("1 failed applied")["a"]["error"].startswith(step)
+
+
 def test_a_slow_clock_yields_to_most_neighbors(net, clock):
     fleet = Fleet(net, "a", "b", "c")
     a, _, c = fleet.hosts

@@ -4,6 +4,8 @@
 
 #include "test.h"
 
+#include <errno.h>
+
 #define MINUTE_US UINT64_C(60000000)
 
 static struct record r;
@@ -59,10 +61,48 @@ TEST_WITH(admission, same_again, NULL)
 
 		FORMAT(release.target.tags, "%s", rows[i].tags);
 		r.damaged = rows[i].damaged;
-		assert_int_equal(decide_admission(&release, &r, &e),
+		assert_int_equal(decide_admission(&release, &r, &e, &r.blame),
 				 rows[i].outcome);
 		assert_memory_equal(error_text(), rows[i].error,
 				    strlen(rows[i].error));
+	}
+}
+
+TEST(a_refusal_states_its_blame)
+{
+	static const struct {
+		struct evidence e;
+		const char *tags, *unknown;
+		enum blame blame;
+	} rows[] = {
+		{ { .verified = false }, "", "", BLAME_RELEASE },
+		{ { .unable = true }, "", "", BLAME_MACHINE },
+		{ { true, .now_ms = 0 }, "", "", BLAME_CLOCK },
+		{ { true, .now_ms = 6000000 }, "a", "", BLAME_MACHINE },
+		{ { true, .now_ms = 6000000 }, "", "key", BLAME_MACHINE },
+	};
+	static struct release release = { .serial = 100 * MINUTE_US };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		uint64_t blame = BLAME_NONE;
+
+		FORMAT(release.target.tags, "%s", rows[i].tags);
+		FORMAT(release.target.unknown, "%s", rows[i].unknown);
+		assert_int_equal(
+			decide_admission(&release, NULL, &rows[i].e, &blame),
+			OUTCOME_REFUSED);
+		assert_int_equal(blame, rows[i].blame);
+	}
+}
+
+TEST(only_a_full_or_failing_disk_is_a_disk_fault)
+{
+	static const int faults[] = { ENOSPC, EDQUOT, EROFS, EIO };
+	static const int others[] = { 0, ENOENT, EACCES, EEXIST };
+
+	for (size_t i = 0; i < COUNT_OF(faults); i++) {
+		assert_true(decide_disk_fault(faults[i]));
+		assert_false(decide_disk_fault(others[i]));
 	}
 }
 
@@ -232,12 +272,13 @@ TEST(retries_back_off_and_do_not_rewrite_the_result)
 		backoff_extend(&b, 5, PAUSE_MAX_MS);
 		assert_int_equal(b.due_ms - 5, i < 12 ? 1000 << i : 3600000);
 	}
-	result_fail(&result, 1, "check: a");
-	result_fail(&result, 1, "check: b");
+	result_fail(&result, 1, "check: a", BLAME_RELEASE);
+	result_fail(&result, 1, "check: b", BLAME_RELEASE);
 	assert_string_equal(result.error, "check: a");
-	result_fail(&result, 2, "check: b");
+	result_fail(&result, 2, "check: b", BLAME_RELEASE);
 	assert_string_equal(result.error, "check: b");
-	result_fail(&result, 2, "path: c");
+	result_fail(&result, 2, "path: c", BLAME_MACHINE);
+	assert_int_equal(result.blame, BLAME_MACHINE);
 	assert_string_equal(result.error, "path: c");
 }
 
@@ -324,9 +365,11 @@ TEST_WITH(the_neighbors_vouch_only_for_their_own_time, same_again, NULL)
 			      .claims.behind_ms = 60000 };
 	struct release release = { .serial = 111 * MINUTE_US };
 
-	assert_int_equal(decide_admission(&release, &r, &e), OUTCOME_ACCEPTED);
+	assert_int_equal(decide_admission(&release, &r, &e, &r.blame),
+			 OUTCOME_ACCEPTED);
 	release.serial += MINUTE_US;
-	assert_int_equal(decide_admission(&release, &r, &e), OUTCOME_REFUSED);
+	assert_int_equal(decide_admission(&release, &r, &e, &r.blame),
+			 OUTCOME_REFUSED);
 }
 
 TEST_WITH(only_a_waiting_release_gives_a_second_chance, same_again, NULL)
@@ -395,6 +438,52 @@ TEST(results_of_a_push)
 	}
 }
 
+/* Gives the machine the result that it would publish. */
+static void publish(struct machine *m, const char *error, uint64_t blame)
+{
+	char *json;
+
+	result_fail(&m->result, 1, error, blame);
+	json = result_encode(&m->result);
+	assert_true(result_decode(&m->result, json));
+	free(json);
+}
+
+TEST(a_stated_blame_decides_whatever_the_error_says)
+{
+	static const char *const errors[] = {
+		"prepare: kein Platz", "prepare: No space left on device",
+		"health: " LINE_DOWN
+	};
+	static const struct {
+		uint64_t blame;
+		bool awaited, goes_on, goes_on_if_ahead;
+	} rows[] = {
+		{ BLAME_RELEASE, false, false, false },
+		{ BLAME_MACHINE, false, true, true },
+		{ BLAME_CLOCK, false, true, false },
+		{ BLAME_LINE, true, false, false },
+		{ 99, false, false, false }, /* of a later version */
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		for (size_t k = 0; k < COUNT_OF(errors); k++) {
+			struct machine m = machine("go");
+
+			publish(&m, errors[k], rows[i].blame);
+			assert_int_equal(
+				verdict_is_awaited(&m, VERDICT_FAILED, false),
+				rows[i].awaited);
+			assert_int_equal(
+				wave_may_go_on(&m, VERDICT_FAILED, false),
+				rows[i].goes_on);
+			assert_int_equal(
+				wave_may_go_on(&m, VERDICT_FAILED, true),
+				rows[i].goes_on_if_ahead);
+		}
+}
+
+/* These errors are of agents up to 0.8.0, which state no blame. */
 TEST(the_trial_goes_on_only_past_what_says_nothing_about_the_release)
 {
 	static const struct {
@@ -430,7 +519,7 @@ TEST(the_trial_goes_on_only_past_what_says_nothing_about_the_release)
 
 		m.passed_over = rows[i].passed_over;
 		m.begun = rows[i].begun;
-		FORMAT(m.result.error, "%s", rows[i].error);
+		publish(&m, rows[i].error, BLAME_NONE);
 		assert_int_equal(verdict_is_awaited(&m, v, false),
 				 rows[i].awaited);
 		assert_int_equal(wave_may_go_on(&m, v, false), rows[i].goes_on);

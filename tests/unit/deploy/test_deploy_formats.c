@@ -103,6 +103,8 @@ TEST(a_keep_that_would_be_misread_has_a_fault_but_still_parses)
 		{ "a \u00abb\u00bb", "quotes" },
 		{ "var/'a'/b", "quotes" },
 		{ "'a", "quotes" },
+		{ "\"a\" \"*.db\"", "quotes" },
+		{ "\"a,b *.db\"", "[,]" },
 		{ "[\"a\"]", "quotes" },
 		{ "a\\ b", "backslash" },
 		{ "var\\cache", "backslash" },
@@ -126,6 +128,9 @@ TEST(a_keep_that_means_what_it_says_has_no_fault)
 	static const char *const rows[][2] = {
 		{ "a/ \t**/*.log", "a **/*.log" },
 		{ "\"a\"", "a" },
+		{ "\"a *.db\"", "a *.db" },
+		{ "'a? b'", "a? b" },
+		{ "\"a b[12]\"", "a b[12]" },
 		{ "\u201ca\u201d # b, \"c\"", "a" },
 		{ "a b ; c, d", "a b" },
 		{ "\u00a0a\u200b", "a" },
@@ -300,6 +305,33 @@ TEST(links_stay_inside_the_content)
 	for (size_t i = 0; i < COUNT_OF(good); i++) {
 		assert_true(entry_check_link("a/b/link", good[i]));
 		assert_false(entry_check_link("a/b/link", bad[i]));
+	}
+}
+
+TEST(a_set_id_bit_is_dropped_unless_the_target_asks_for_it)
+{
+	static const struct {
+		const char *prepare;
+		int key;
+		unsigned mode;
+		bool whole, dropped;
+	} rows[] = {
+		{ "", -1, 01777, true, false },
+		{ "", -1, 04755, true, true },
+		{ "", 04755, 04755, true, false },
+		{ "", 04755, 06755, true, true },
+		{ "", 02755, 02755, false, true },
+		{ "chmod u+s $NEW/a", -1, 04755, false, false },
+		{ "chmod u+s $NEW/a", -1, 02755, false, true },
+	};
+	static struct target t;
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		FORMAT(t.steps[STEP_PREPARE], "%s", rows[i].prepare);
+		t.mode = rows[i].key;
+		assert_int_equal(
+			target_drops_set_ids(&t, rows[i].mode, rows[i].whole),
+			rows[i].dropped);
 	}
 }
 
