@@ -6,7 +6,9 @@ Run by `scripts/soak.sh commands`. MACHINES=20 makes it smaller.
 import os
 import signal
 import statistics
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from agent_fleet import Fleet, namespaces
@@ -20,10 +22,10 @@ LIMIT_SECONDS = 15
 PERIOD = 60  # of the idle traffic: one renewal of each registration, and one poll for a notice
 
 
-def boot(net, network):
+def boot(net, network, count=MACHINES):
     """Each shop has its own router, whose line therefore carries only that shop's bytes."""
     network.put_in_cloud(range(SEEDS))
-    fleet = Fleet(net, network, range(SEEDS, MACHINES))
+    fleet = Fleet(net, network, range(SEEDS, count))
     for shop in fleet.shops:
         shop.put_behind_router()
     (net.directory / "files").mkdir(0o755)
@@ -94,3 +96,35 @@ def test_run_and_check_reach_100_machines(net, report):
             report(f"{name}: {seconds:.1f} s; above idle, {describe(fleet, added, cpu - idle_cpu)}")
         assert all(shop.is_relayed() for shop in fleet.shops)
         assert max(times) < LIMIT_SECONDS * SLOW
+
+
+def keep_pushing(fleet, stop):
+    """Pushes two targets in turn, in each kind of waves, and returns the number of pushes. The
+    `health` of both fails while either reloads, as if they shared a web server."""
+    files, folder = fleet.net.directory / "files", fleet.alpha.directory
+    count = 0
+    while not stop.is_set():
+        name, waves = ("app", "db")[count % 2], ([], ["--at-once"], ["--batch=7"])[count % 3]
+        (folder / name).write_text(f"{count}\n")
+        (folder / f"{name}.target").write_text(
+            f"path = {files}/{name}\nhealth = test ! -e {files}/down\n"
+            f"reload = touch {files}/down; sleep 0.5; rm {files}/down\n")
+        done = fleet.alpha.run_deploy("push", f"{name}.target", name, *waves, "--all",
+                                      "--sign", fleet.signer)
+        assert done.returncode == 0, done.stderr
+        count += 1
+    return count
+
+
+def test_check_raises_no_false_alarm_during_pushes(net, report):
+    signal.alarm(int(1800 * SLOW))
+    with namespaces(net, 20) as network, ThreadPoolExecutor() as pool:
+        fleet, stop = boot(net, network, 20), threading.Event()
+        pushes = pool.submit(keep_pushing, fleet, stop)
+        try:
+            checks = [fleet.servers[i % SEEDS].run_deploy("check") for i in range(50)]
+        finally:
+            stop.set()
+        report(f"50 checks during {pushes.result()} pushes; "
+               f"{sum(b'is installing' in done.stderr for done in checks)} met an installation")
+        assert [done.stdout + done.stderr for done in checks if done.returncode != 0] == []

@@ -193,7 +193,7 @@ static void add_results(struct check *c, struct machine *m, const char *body)
 
 /* Lists the problems anew, and settles each machine that has none to confirm.
  */
-static void list_problems(struct check *c)
+static void list_problems(struct check *c, bool again)
 {
 	struct fleet *f = &c->k.fleet;
 	struct finding finding;
@@ -204,6 +204,7 @@ static void list_problems(struct check *c)
 		struct machine *m = &f->machines[i];
 		struct asked *asked = &c->k.at[i];
 		const char *body = asked->answer.body;
+		const uint64_t earlier = m->installing;
 		size_t first = c->count;
 
 		if (asked->result != VERDICT_OK) {
@@ -213,7 +214,7 @@ static void list_problems(struct check *c)
 			continue;
 		}
 		m->has_agent = asked->settled = true;
-		m->installing = find_installation(body, NULL) > 0;
+		m->installing = find_installation(body, NULL);
 		add_results(c, m, body);
 		while (finding_parse(&body, &finding))
 			if (finding.result != VERDICT_INSTALLING)
@@ -221,7 +222,8 @@ static void list_problems(struct check *c)
 				    finding.error);
 		for (size_t p = first; p < c->count; p++)
 			asked->settled &= !asked_needs_confirmation(
-				m, c->problems[p].result);
+				c->problems[p].result, m->installing,
+				again ? &earlier : NULL);
 	}
 }
 
@@ -320,10 +322,12 @@ int command_check(const struct arguments *a)
 	f->ignores_edits = true;
 	if (!network_list(f->peer, KEY_RELEASE ">", &c.before.values))
 		return EXIT_WITH(EXIT_UNREACHABLE);
-	for (int round = 0; round < 2; round++) {
-		if (ask_compose(&c.k, QUESTION_CHECK, 0) > 0)
-			ask_await(&c.k, deadline_ms, a->wait_ms);
-		list_problems(&c);
+	ask_compose(&c.k, QUESTION_CHECK, 0);
+	for (bool again = false, more = true; more; again = true) {
+		ask_await(&c.k, deadline_ms, a->wait_ms);
+		list_problems(&c, again);
+		more = !fleet_interrupted && clock_ms() < deadline_ms &&
+		       ask_compose(&c.k, QUESTION_CHECK, 0) > 0;
 	}
 	add_seeds(&c, deadline_ms);
 	return ask_close(&c.k, print_all(&c));

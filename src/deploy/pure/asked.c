@@ -62,10 +62,12 @@ bool asked_is_in_progress(enum verdict v, const struct result *r,
 	       o->trial_age_ms > -TRIAL_STALL_MS;
 }
 
-bool asked_needs_confirmation(const struct machine *m, enum verdict problem)
+bool asked_needs_confirmation(enum verdict problem, uint64_t installing,
+			      const uint64_t *earlier)
 {
-	return m->installing || problem == VERDICT_BEHIND ||
-	       problem == VERDICT_NO_ANSWER;
+	return (installing > 0 || problem == VERDICT_BEHIND ||
+		problem == VERDICT_NO_ANSWER) &&
+	       (earlier == NULL || *earlier != installing);
 }
 
 enum ending asked_ending(const struct asked_tally *t)

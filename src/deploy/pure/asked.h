@@ -31,10 +31,11 @@ struct rollout {
 /* Decides whether a push that is in progress explains a problem. */
 bool asked_is_in_progress(enum verdict v, const struct result *r,
 			  const struct rollout *o);
-/* Decides whether an examined machine is asked once more before this problem is
- * reported. An installation may be about to begin, or disturb another target.
- */
-bool asked_needs_confirmation(const struct machine *m, enum verdict problem);
+/* Decides whether an examined machine is asked again before this problem is
+ * reported. An installation may be about to begin, or briefly disturb another
+ * target. `earlier` is the `installing` of its previous answer, or NULL. */
+bool asked_needs_confirmation(enum verdict problem, uint64_t installing,
+			      const uint64_t *earlier);
 
 enum ending { ENDING_SUCCESS, ENDING_FAILURE, ENDING_NO_DAEMON };
 

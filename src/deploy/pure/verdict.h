@@ -46,7 +46,7 @@ struct machine {
 	uint64_t counted;     /* of those, the ones that have extended --wait */
 	bool announces;       /* its agent says when it begins a trial */
 	bool begun;           /* it has said so */
-	bool installing;      /* so its agent cannot renew its results */
+	uint64_t installing;  /* a serial, or 0; its results then stay stale */
 	bool passed_over;     /* it was silent, and the trial has moved on */
 };
 

@@ -197,14 +197,19 @@ TEST(the_problems_that_a_push_in_progress_explains)
 	}
 }
 
-TEST(only_what_an_installation_may_cause_is_examined_twice)
+TEST(a_problem_must_outlast_two_examinations_in_one_installation)
 {
-	const struct machine idle = { 0 }, busy = { .installing = true };
+	static const uint64_t none = 0, same = 7, other = 6;
 
 	for (enum verdict v = 0; v < VERDICTS; v++) {
-		assert_true(asked_needs_confirmation(&busy, v));
-		assert_int_equal(asked_needs_confirmation(&idle, v),
-				 v == VERDICT_BEHIND || v == VERDICT_NO_ANSWER);
+		bool waits = v == VERDICT_BEHIND || v == VERDICT_NO_ANSWER;
+
+		assert_int_equal(asked_needs_confirmation(v, 0, NULL), waits);
+		assert_int_equal(asked_needs_confirmation(v, 0, &other), waits);
+		assert_false(asked_needs_confirmation(v, 0, &none));
+		assert_true(asked_needs_confirmation(v, 7, NULL));
+		assert_true(asked_needs_confirmation(v, 7, &other));
+		assert_false(asked_needs_confirmation(v, 7, &same));
 	}
 }
 
