@@ -213,7 +213,10 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
-EXPECTED["0.8.0"] = {}
+EXPECTED["0.8.0"] = {
+    "test_outdated_key.py::test_join_awaits_the_refusal_of_a_seed_that_is_slow_to_connect":
+        "its seed closes before the greeting, as a proxy in front of a stopped seed does",
+}
 for version in "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0":
     EXPECTED[version]["test_journal.py::test_messages_older_than_max_age_are_not_restored"] = (
         "it expects a restart to delete week-old messages, which now stay for 30 days")

@@ -8,6 +8,7 @@
 #include "io/transport/talk.h"
 
 #define GREETING_MS 3000
+#define UNASKED_MS 500 /* more than a refusal took; see closes_unasked */
 
 static enum err ask(const struct config_seed *seed, const struct asker *as,
 		    const struct message *m, enum message_type want,
@@ -61,6 +62,22 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 	return e;
 }
 
+/* A seed refuses a key by closing, but it waits for the greeting first. A proxy
+ * in front of a stopped seed closes without one. */
+static bool closes_unasked(const struct addr *a, int64_t connect_ms, int64_t ms)
+{
+	struct talk t;
+	size_t got;
+	char byte;
+	bool closes =
+		talk_connect(&t, &(struct addr){ 0 }, a, NULL,
+			     clock_ms() + connect_ms) == ERR_OK &&
+		sock_recv(t.fd, &byte, 1, &got, clock_ms() + ms) != ERR_TIMEOUT;
+
+	talk_close(&t);
+	return closes;
+}
+
 enum err seed_talk_try(const struct config_seed *seed, const struct greeting *g,
 		       int64_t connect_ms)
 {
@@ -74,10 +91,15 @@ enum err seed_talk_try(const struct config_seed *seed, const struct greeting *g,
 		struct talk t;
 		enum err e = talk_connect(&t, &any, &addrs[i], NULL,
 					  clock_ms() + connect_ms / (int64_t)n);
+		int64_t began_ms = clock_ms();
 
 		if (e == ERR_OK)
-			e = talk_hail(&t, g, 0, clock_ms() + GREETING_MS);
+			e = talk_hail(&t, g, 0, began_ms + GREETING_MS);
 		talk_close(&t);
+		if (e == ERR_KEY &&
+		    closes_unasked(&addrs[i], connect_ms,
+				   clock_ms() - began_ms + UNASKED_MS))
+			continue;
 		if (e == ERR_OK || e == ERR_KEY)
 			result = e;
 	}

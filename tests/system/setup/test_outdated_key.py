@@ -40,6 +40,20 @@ def test_join_fails_if_the_seeds_that_answer_refuse_the_key(net):
     assert_update_refused(shop, join_file(shop.key(), *net.seeds), "is outdated")
 
 
+def test_a_proxy_that_closes_before_the_greeting_refuses_no_key(net):
+    def close_all():
+        with contextlib.suppress(OSError):
+            while True:
+                listener.accept()[0].close()
+    with contextlib.ExitStack() as stack:
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", free_port("127.0.0.1"))))
+        seed, thread = "%s:%d" % listener.getsockname(), threading.Thread(target=close_all)
+        thread.start()
+        stack.callback(thread.join)
+        stack.callback(listener.shutdown, socket.SHUT_RDWR)
+        newcomer(net, [seed]).set_up("join", "-", input=join_file(new_network_key(), seed))
+
+
 def dropping_seed(stack):
     """Returns a listener whose full backlog drops further connections."""
     listener = stack.enter_context(
@@ -71,10 +85,11 @@ def test_seeds_that_drop_packets_hardly_delay_join_if_one_answers(net):
 def test_join_awaits_the_refusal_of_a_seed_that_is_slow_to_connect(net):
     def refuse_late():
         time.sleep(1.2)
+        listener.accept()[0].close()  # it filled the backlog
         with contextlib.suppress(OSError):
             while True:
                 with listener.accept()[0] as connection:
-                    connection.shutdown(socket.SHUT_WR)
+                    connection.recv(4096)
     with contextlib.ExitStack() as stack:
         listener = dropping_seed(stack)
         seed, thread = "%s:%d" % listener.getsockname(), threading.Thread(target=refuse_late)
