@@ -82,5 +82,9 @@ int main(int argc, char **argv)
 	remembered_use(&options.config);
 	if (options.task != TASK_DAEMON)
 		lookup_limit(options.wait_ms);
-	return run_task(options.check ? TASK_CHECK : options.task, &options);
+	status = run_task(options.check ? TASK_CHECK : options.task, &options);
+	for (size_t i = 0;
+	     options.task != TASK_DAEMON && i < options.config.seed_count; i++)
+		lookup_hand_over(options.config.seeds[i].host);
+	return status;
 }

@@ -2,13 +2,14 @@
 
 #include "wire/answer.h"
 
-enum kind { SEED, OUTBOUND, INBOUND, SEED_PORT, DIRECT, KINDS };
+enum kind { SEED, OUTBOUND, NAMES, INBOUND, SEED_PORT, DIRECT, KINDS };
 
 static const struct {
 	const char *name, *error;
 } kinds[KINDS] = {
 	{ "seed", "no seed accepts this machine" },
 	{ "outbound", "this machine cannot connect to any other" },
+	{ "names", "the names of the seeds do not resolve" },
 	{ "inbound", "no other machine can connect to this one" },
 	{ "seed_port", "no other machine can connect to this one's seed" },
 	{ "direct", "no other machine can connect to this one directly" },
@@ -34,7 +35,7 @@ bool contact_exists(const char *answer)
 {
 	enum kind k = SEED;
 
-	while (k < KINDS && !says(answer, k, true))
+	while (k < KINDS && (k == NAMES || !says(answer, k, true)))
 		k++;
 	return k < KINDS;
 }
@@ -51,7 +52,7 @@ bool contact_kept(const char *before, const char *after, bool may_relay)
 
 bool contact_is_down(const char *before, const char *after)
 {
-	return first_lost(before, after) <= OUTBOUND || !contact_exists(after);
+	return first_lost(before, after) <= NAMES || !contact_exists(after);
 }
 
 bool contact_needs_relay(const char *before, const char *after)

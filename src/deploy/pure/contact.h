@@ -14,7 +14,7 @@ bool contact_exists(const char *answer);
  * doubt. */
 bool contact_kept(const char *before, const char *after, bool may_relay);
 /* Returns whether the machine's own connections have stopped working, as when
- * its line is down. */
+ * its line or its name server is down. */
 bool contact_is_down(const char *before, const char *after);
 /* Returns whether only the peer's port has closed, so that the relay can help.
  */

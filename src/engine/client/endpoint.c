@@ -2,6 +2,7 @@
 
 #include "engine/client/endpoint_impl.h"
 #include "engine/gateway/local.h"
+#include "io/net/lookup.h"
 #include "io/os/clock.h"
 #include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
@@ -277,6 +278,8 @@ enum err endpoint_wait_linked(struct endpoint *e)
 {
 	int64_t deadline_ms = clock_ms() + e->o.profile->wait_ms;
 
+	if (clock_ms() < e->role_ms + e->o.profile->wait_ms)
+		deadline_ms -= lookup_delay_ms();
 	while (!e->stopped) {
 		struct member *me = endpoint_hold(e);
 		bool linked =

@@ -11,6 +11,8 @@
 #include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
 
+#include <poll.h>
+
 #define HEAD_START_MS 200 /* for each witness, before the next is asked too */
 /* The same for a seed's port, and for all witnesses together. Old ones cannot
  * tell, so the survey often comes to one that is down. */
@@ -26,6 +28,7 @@ struct survey {
 	unsigned calls; /* the counter at the start */
 	struct addr self;
 	struct addr own_seeds[CONFIG_SEEDS_MAX]; /* see own_seed */
+	bool named[CONFIG_SEEDS_MAX];            /* not given as an address */
 	bool expects_call, tests_port;
 	atomic_bool seed, outbound, inbound, seed_port;
 	int64_t turn_ms; /* when the next witness is asked */
@@ -205,6 +208,39 @@ static void report_seed_port(struct survey *s, int64_t wait_ms, struct buf *b)
 		buf_fmt(b, ",\"seed_port\":%s", s->seed_port ? "true" : "false");
 }
 
+/* Returns ERR_OK if a name of this machine's seeds, or of the others, resolves;
+ * ERR_TIMEOUT while one still may; and ERR_UNKNOWN if they have no names. */
+static enum err test_names(const struct survey *s, bool own)
+{
+	enum err e = ERR_UNKNOWN;
+
+	for (size_t i = 0; i < s->config->seed_count && e != ERR_OK; i++)
+		if (s->named[i] && addr_is_none(&s->own_seeds[i]) != own) {
+			enum err result =
+				lookup_result(s->config->seeds[i].host);
+
+			e = e != ERR_TIMEOUT || result == ERR_OK ? result : e;
+		}
+	return e;
+}
+
+/* Appends whether names resolve, which remembered addresses would hide. The
+ * machine's own name is often in /etc/hosts, so it counts only without others.
+ */
+static void report_lookups(const struct survey *s, int64_t end_ms,
+			   struct buf *b)
+{
+	const struct observer *o = &s->me->observer;
+	bool own = test_names(s, false) == ERR_UNKNOWN;
+	enum err e;
+
+	while ((e = test_names(s, own)) == ERR_TIMEOUT && clock_ms() < end_ms &&
+	       !o->is_ending(o->ctx))
+		poll(NULL, 0, POOL_ASK_MS);
+	if (e != ERR_UNKNOWN)
+		buf_fmt(b, ",\"names\":%s", e == ERR_OK ? "true" : "false");
+}
+
 /* Returns whether a seed has failed to dial this run, and no other host has
  * ever succeeded. Another call would only run into its timeout. */
 static bool is_firewalled(struct member *me)
@@ -226,7 +262,8 @@ static void report_survey(struct survey *s, struct buf *b)
 		s->request.reg.id = (struct identity){ TEST_INCARNATION, s->self };
 	else
 		s->request.type = MSG_GET_PEER_LIST;
-	lookup_seeds(s->config, 0);
+	for (size_t i = 0; i < s->config->seed_count; i++)
+		s->named[i] = lookup_restart(s->config->seeds[i].host);
 	for (size_t i = 0; i < s->config->seed_count; i++)
 		s->own_seeds[i] = own_seed(&s->config->seeds[i]);
 	ask_witnesses(s, HEAD_START_MS, INT64_MAX);
@@ -239,6 +276,7 @@ static void report_survey(struct survey *s, struct buf *b)
 			addr_is_relayed(&s->self) ? "false" : "true");
 	/* The time so far shows how slow the line is. */
 	report_seed_port(s, PORT_WAIT_MS + 2 * (clock_ms() - began_ms), b);
+	report_lookups(s, began_ms + LOOKUP_SILENT_MS, b);
 	buf_str(b, "}\n");
 }
 

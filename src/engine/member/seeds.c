@@ -363,6 +363,19 @@ static void log_asked(struct seed_job *j, const struct addr *who)
 	}
 }
 
+/* Remembered addresses would hide a name's failure until its seed moves. */
+static void log_name(const struct seed_job *j)
+{
+	enum err e = lookup_news(j->seed.host);
+
+	if (e != ERR_OK)
+		log_event(
+			j->seeds->me->log, LOG_WARN, KIND_WARNING, WAY_NONE,
+			"seed", NULL,
+			"%s does not resolve: %s; using its remembered address",
+			j->seed.host, err_text(e));
+}
+
 /* The verdict of a seed on who registers. */
 static void log_verdict(struct seed_job *j, const struct addr *who,
 			const struct msg_peer_list *list)
@@ -585,6 +598,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		      w, me->config->overlay.seed_timeout_ms, &reply, &who);
 	seeds_note_key(j->seeds, &j->seed, e);
 	note_count(j->seeds, &j->seed, count);
+	log_name(j);
 	log_asked(j, &who);
 	if (e == ERR_OK && reply.type == MSG_PEER_LIST &&
 	    network_differs(me->config->peer.network, reply.peer_list.network))

@@ -7,15 +7,21 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #define NAMES_MAX (4 * CONFIG_SEEDS_MAX)
-#define CHECK_MS 10 /* between checks of a waker */
+#define INHERITED_FDS 1024 /* musl has no closefrom */
+#define CHECK_MS 10        /* between checks of a waker */
+#define DOUBT_MS 2500 /* for a look-up, if the last addresses are in doubt */
 
 struct name {
 	char host[HOST_MAX];
 	struct addresses last;
 	enum err error; /* of the last look-up that has ended */
+	enum err told;  /* by lookup_news, since the last success */
 	bool running;   /* a thread uses this entry */
+	bool restarted; /* and no look-up has ended since */
+	bool replaced;  /* by another entry, with a later look-up */
 	int64_t began_ms;
 };
 
@@ -23,7 +29,7 @@ static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* lookup.mu */
 static struct cond ended;
 static struct name names[NAMES_MAX]; /* (mu) */
 static size_t count;                 /* (mu) */
-static _Atomic int64_t limit_ms = INT32_MAX;
+static _Atomic int64_t limit_ms = INT32_MAX, delay_ms;
 
 /* Starts afresh, also in a forked child, which has none of the threads. */
 static void reset(void)
@@ -46,7 +52,7 @@ static struct name *find(const char *host) NEEDS(mu)
 	struct name *oldest = NULL;
 
 	for (struct name *x = names; x < names + count; x++) {
-		if (strcmp(x->host, host) == 0)
+		if (!x->replaced && strcmp(x->host, host) == 0)
 			return x;
 		if (!x->running &&
 		    (oldest == NULL || x->began_ms < oldest->began_ms))
@@ -110,12 +116,14 @@ static void *resolve(void *arg)
 	e = sock_resolve(x->host, 1, a.v, &a.n);
 	mutex_lock(&mu);
 	x->error = e;
-	if (e == ERR_OK)
+	if (e == ERR_OK) {
 		x->last = a;
+		x->told = ERR_OK;
+	}
 	mutex_unlock(&mu);
 	remembered_write(x->host, &a, e == ERR_OK);
 	mutex_lock(&mu);
-	x->running = false;
+	x->running = x->restarted = false;
 	cond_broadcast(&ended);
 	mutex_unlock(&mu);
 	return NULL;
@@ -136,9 +144,24 @@ void lookup_recall(const char *host)
 	mutex_unlock(&mu);
 }
 
-/* Starts a look-up unless one runs. Its thread may outlive the caller's signal
- * mask, so it takes no signals. */
-static void start(const char *host)
+/* Leaves an entry to its thread, and returns an idle copy, or NULL. */
+static struct name *replace(struct name *x) NEEDS(mu)
+{
+	struct name *next;
+
+	x->replaced = true;
+	next = find(x->host);
+	x->replaced = next != NULL;
+	if (next != NULL) {
+		*next = *x;
+		next->running = next->replaced = false;
+	}
+	return next;
+}
+
+/* Starts a look-up if none runs, or if it must be `fresh`. Its thread may
+ * outlive the caller's signal mask, so it takes no signals. */
+static void start(const char *host, bool fresh)
 {
 	sigset_t all, before;
 	pthread_t thread;
@@ -150,9 +173,12 @@ static void start(const char *host)
 	lookup_recall(host);
 	mutex_lock(&mu);
 	x = find(host);
+	if (fresh && x != NULL && x->running)
+		x = replace(x);
 	idle = x != NULL && !x->running;
 	if (idle) {
 		x->running = true;
+		x->restarted = fresh;
 		x->began_ms = clock_ms();
 	}
 	mutex_unlock(&mu);
@@ -182,7 +208,7 @@ enum err lookup(const char *host, uint16_t port, struct waker *w,
 {
 	struct name x;
 
-	start(host);
+	start(host, false);
 	x = await(host, w, patience_ms, INT64_MAX);
 	if (w != NULL && waker_stopped(w))
 		return ERR_STOPPED;
@@ -199,11 +225,19 @@ void lookup_limit(int64_t ms)
 
 void lookup_seeds(const struct config *c, int64_t deadline_ms)
 {
+	int64_t began_ms = clock_ms();
+
 	for (size_t i = 0; i < c->seed_count; i++)
-		start(c->seeds[i].host);
+		start(c->seeds[i].host, false);
 	for (size_t i = 0; i < c->seed_count; i++)
 		(void)await(c->seeds[i].host, NULL, LOOKUP_QUICK_MS,
 			    deadline_ms);
+	delay_ms = clock_ms() - began_ms;
+}
+
+int64_t lookup_delay_ms(void)
+{
+	return delay_ms;
 }
 
 size_t lookup_last(const char *host, uint16_t port,
@@ -212,9 +246,62 @@ size_t lookup_last(const char *host, uint16_t port,
 	return with_port(await(host, NULL, 0, 0).last, port, out);
 }
 
+bool lookup_restart(const char *host)
+{
+	start(host, true);
+	return !is_numeric(host);
+}
+
+enum err lookup_result(const char *host)
+{
+	struct name x = await(host, NULL, 0, 0);
+
+	return x.restarted ? ERR_TIMEOUT : x.error;
+}
+
+enum err lookup_news(const char *host)
+{
+	enum err news = ERR_OK;
+	struct name *x;
+
+	mutex_lock(&mu);
+	x = find(host);
+	if (x != NULL && x->last.n > 0 && x->error != x->told &&
+	    x->told != ERR_NOT_FOUND)
+		news = x->told = x->error;
+	mutex_unlock(&mu);
+	return news;
+}
+
+void lookup_hand_over(const char *host)
+{
+	struct name x = await(host, NULL, 0, 0);
+	sigset_t none;
+
+	if (!x.running || clock_ms() < x.began_ms + LOOKUP_QUICK_MS ||
+	    fork() != 0)
+		return;
+	/* The caller's pipes must end with the caller. */
+	for (int fd = 0; fd < INHERITED_FDS; fd++)
+		close(fd);
+	sigemptyset(&none);
+	pthread_sigmask(SIG_SETMASK, &none, NULL);
+	(void)signal(SIGALRM, SIG_DFL);
+	alarm(LOOKUP_SILENT_MS / 1000);
+	if (sock_resolve(host, 1, x.last.v, &x.last.n) == ERR_OK)
+		remembered_write(host, &x.last, true);
+	_exit(0);
+}
+
+/* Leaves a third of a command's time for the seeds that answer. */
+static int64_t doubt_ms(void)
+{
+	return MIN(DOUBT_MS, limit_ms - limit_ms / 3);
+}
+
 enum err lookup_doubt(const char *host)
 {
-	struct name x = await(host, NULL, LOOKUP_QUICK_MS, INT64_MAX);
+	struct name x = await(host, NULL, doubt_ms(), INT64_MAX);
 
 	return x.running && x.error == ERR_OK ? ERR_TIMEOUT : x.error;
 }
@@ -225,6 +312,6 @@ bool lookup_has_moved(const char *host, const struct addr *from,
 	struct name x = await(host, w, 0, 0);
 
 	if (x.error == ERR_OK && addresses_have(&x.last, from))
-		x = await(host, w, LOOKUP_SLOW_MS, deadline_ms);
+		x = await(host, w, doubt_ms(), deadline_ms);
 	return x.last.n > 0 && !addresses_have(&x.last, from);
 }

@@ -12,6 +12,9 @@
 #define LOOKUP_QUICK_MS 800
 #define LOOKUP_SLOW_MS 6000  /* a second name server is asked after 5 s */
 #define LOOKUP_GUESS_MS 1000 /* for a name without any, if a guess will do */
+#define LOOKUP_SILENT_MS                                    \
+	15000 /* after this, a name server is not just slow \
+	       */
 
 /* As sock_resolve, with that patience; also ERR_STOPPED. */
 enum err MUST_CHECK lookup(const char *host, uint16_t port, struct waker *w,
@@ -22,12 +25,25 @@ void lookup_limit(int64_t ms);
 /* Looks up the names of all seeds at once, and waits until the deadline at
  * most. lookup_last has the results. */
 void lookup_seeds(const struct config *c, int64_t deadline_ms);
+/* Returns how long its last call took, which a command deducts from --wait. */
+int64_t lookup_delay_ms(void);
 /* Returns the number of the last addresses of a name, without a look-up. */
 size_t lookup_last(const char *host, uint16_t port,
 		   struct addr out[SOCK_RESOLVE_MAX]);
 /* Returns why those may be outdated: ERR_TIMEOUT while a look-up runs, or its
  * error. Otherwise ERR_OK. */
 enum err lookup_doubt(const char *host);
+/* Returns the error that makes the last addresses serve, once until the name
+ * resolves again. ERR_NOT_FOUND may follow another error. Otherwise ERR_OK. */
+enum err lookup_news(const char *host);
+/* Starts a look-up even if one runs, because that one may use former settings
+ * of the resolver. Returns false if the host is an address. */
+bool lookup_restart(const char *host);
+/* Returns the latest result since then, or ERR_TIMEOUT while there is none. */
+enum err lookup_result(const char *host);
+/* Repeats an overdue look-up in a child, which saves the answer. A command
+ * calls this as it ends, or it would never learn from a slow name server. */
+void lookup_hand_over(const char *host);
 /* Returns whether the name no longer has an address that has just failed. It
  * awaits a running look-up, unless the one before it has failed. */
 bool lookup_has_moved(const char *host, const struct addr *from,

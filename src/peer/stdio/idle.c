@@ -1,5 +1,6 @@
 #include "peer/stdio/idle.h"
 
+#include "io/net/lookup.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "engine/member/hub/hub.h"
@@ -32,6 +33,8 @@ int idle_wait(const struct peer *p)
 		return STEP_MS;
 	if (output_last_ms(p->output) > since_ms)
 		since_ms = output_last_ms(p->output);
+	if (!endpoint_is_linked(p->run.endpoint) && !sub_has_heard(p->sub))
+		since_ms -= lookup_delay_ms();
 	step_ms = sub_is_fetching(p->sub) ? STEP_MS : PRINT_MS;
 	return clock_left(MAX(since_ms + o->wait_ms, p->extended_ms + step_ms));
 }

@@ -1,6 +1,7 @@
 """Seeds with names, while the name server is silent, fails or is slow."""
 
 import contextlib
+import re
 import shutil
 import signal
 import socket
@@ -45,6 +46,10 @@ def refresh_as_at_boot(machine):
     return done.returncode
 
 
+def reach(machine):
+    return machine.ask("--to", str(machine.port), "reach")[0]
+
+
 def can_switch_users():
     return Path("/proc/self/uid_map").read_text().split()[2] != "1"
 
@@ -58,6 +63,9 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     wait_until(lambda: list(alpha.directory.glob("seed/addresses-host-0.test")))
     edge.down()
     shutil.rmtree(edge.directory / "run")
+    dns.delay = 1
+    assert reach(alpha)["names"] is True
+    dns.delay = 0
 
     dns.mode = NXDOMAIN
     alpha.down()
@@ -67,7 +75,9 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     alpha.start_seed()
     alpha.up()
     done = alpha.run("doctor")
-    assert b"host-0.test: not found; using its remembered address" in done.stdout
+    assert re.search(rb"wrong .*host-0.test: not found; using its remembered address", done.stdout)
+    assert reach(alpha)["names"] is False
+    alpha.process.wait_log("does not resolve: not found")
 
     dns.mode = SERVFAIL
     assert refresh_as_at_boot(edge) == 0
@@ -82,7 +92,7 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     edge.up()
     wait_until(lambda: len(list(edge.directory.glob("run/addresses-*"))) == 3, 20)
     done = edge.run("doctor", "--set", "peer.state_dir=")
-    assert b"slow or silent; using its remembered address" in done.stdout
+    assert re.search(rb"note .*slow or silent; using its remembered address", done.stdout)
 
 
 def test_wait_holds_without_a_remembered_address(net, network, dns):

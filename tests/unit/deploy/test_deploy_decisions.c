@@ -275,6 +275,7 @@ TEST(only_connections_that_worked_must_work)
 #define ANSWER(out, port, in) \
 	"{\"seed\":true,\"outbound\":" #out port ",\"inbound\":" in "}"
 #define PORT(is) ",\"seed_port\":" #is
+#define NAMES(is) ",\"names\":" #is
 #define STRAIGHT "true,\"direct\":true"
 #define RELAYED "true,\"direct\":false"
 
@@ -316,6 +317,32 @@ TEST(the_relay_replaces_only_the_port_of_the_peer)
 				 rows[i].needs_relay);
 		assert_int_equal(contact_is_down(before, after), rows[i].down);
 	}
+}
+
+TEST(names_must_resolve_only_if_they_did_before)
+{
+	static const struct {
+		const char *before, *after;
+		bool kept;
+	} rows[] = {
+		{ ANSWER(true, NAMES(true), STRAIGHT),
+		  ANSWER(true, NAMES(false), STRAIGHT), false },
+		{ ANSWER(true, NAMES(true), STRAIGHT),
+		  ANSWER(true, "", STRAIGHT), true },
+		{ ANSWER(true, NAMES(false), STRAIGHT),
+		  ANSWER(true, NAMES(false), STRAIGHT), true },
+		{ ANSWER(true, "", STRAIGHT),
+		  ANSWER(true, NAMES(false), STRAIGHT), true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		const char *before = rows[i].before, *after = rows[i].after;
+
+		assert_int_equal(contact_kept(before, after, true),
+				 rows[i].kept);
+		assert_int_equal(contact_is_down(before, after), !rows[i].kept);
+	}
+	assert_false(contact_exists("{\"seed\":false" NAMES(true) "}"));
 }
 
 TEST_WITH(the_neighbors_vouch_only_for_their_own_time, same_again, NULL)

@@ -20,7 +20,7 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 
 /* Every name is 127.0.0.N for each digit N; without any, it is not found. */
 static const char *_Atomic answer;
-static atomic_bool silent;
+static _Atomic pid_t silent; /* the process that gets no answer */
 static atomic_int questions;
 static char folder[] = "/tmp/seedpeer-lookup-XXXXXX";
 
@@ -31,7 +31,7 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 
 	(void)host;
 	questions++;
-	while (silent)
+	while (silent == getpid())
 		usleep(1000);
 	digits = answer;
 	if (*digits == '\0')
@@ -103,7 +103,7 @@ static int find_as(const char *host, const char *digits)
 {
 	(void)path_of(host);
 	answer = digits;
-	silent = false;
+	silent = 0;
 	return find(host, PATIENT);
 }
 
@@ -125,7 +125,7 @@ TEST(a_silent_server_gets_one_question_and_its_late_answer_counts)
 
 	put("b", HEAD "127.0.0.1\n");
 	questions = 0;
-	silent = true;
+	silent = getpid();
 	for (int i = 0; i < 100; i++)
 		assert_int_equal(find("b", LOOKUP_QUICK_MS), 1);
 	assert_int_equal(lookup_doubt("b"), ERR_TIMEOUT);
@@ -133,7 +133,7 @@ TEST(a_silent_server_gets_one_question_and_its_late_answer_counts)
 	EVENTUALLY(questions > 0);
 	assert_int_equal(questions, 1);
 	answer = "2";
-	silent = false;
+	silent = 0;
 	EVENTUALLY(lookup_doubt("b") == ERR_OK);
 	assert_true(lookup_has_moved("b", &old, NULL, 0));
 	assert_file("b", HEAD "127.0.0.2\n");
@@ -146,7 +146,7 @@ TEST(the_names_of_all_seeds_are_asked_at_once)
 	for (size_t i = 0; i < c.seed_count; i++)
 		snprintf(c.seeds[i].host, HOST_MAX, "seed-%zu", i);
 	questions = 0;
-	silent = true;
+	silent = getpid();
 	lookup_seeds(&c, clock_ms() + 20);
 	EVENTUALLY(questions == CONFIG_SEEDS_MAX);
 	for (size_t i = 0; i < c.seed_count; i++)
@@ -216,7 +216,7 @@ TEST(a_forked_child_does_not_await_the_look_up_of_its_parent)
 
 	put("g", HEAD "127.0.0.1\n");
 	questions = 0;
-	silent = true;
+	silent = getpid();
 	assert_int_equal(find("g", 0), 1);
 	EVENTUALLY(questions == 1);
 	if ((pid = fork()) == 0)
@@ -224,4 +224,50 @@ TEST(a_forked_child_does_not_await_the_look_up_of_its_parent)
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_int_equal(find_as("g", "2"), 2);
 	assert_int_equal(status, 0);
+}
+
+TEST(a_name_that_fails_is_news_once_until_it_resolves_again)
+{
+	assert_int_equal(find_as("h", ""), -ERR_NOT_FOUND);
+	assert_ok(lookup_news("h")); /* the caller has got that error */
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(find_as("h", "1"), 1);
+		assert_ok(lookup_news("h"));
+		assert_int_equal(find_as("h", ""), 1);
+		assert_int_equal(lookup_news("h"), ERR_NOT_FOUND);
+		assert_int_equal(find_as("h", ""), 1);
+		assert_ok(lookup_news("h"));
+	}
+}
+
+TEST(a_restart_trusts_neither_an_earlier_answer_nor_a_running_look_up)
+{
+	assert_int_equal(find_as("i", "1"), 1);
+	questions = 0;
+	silent = getpid();
+	assert_int_equal(find("i", 0), 1);
+	assert_true(lookup_restart("i"));
+	EVENTUALLY(questions == 2);
+	assert_int_equal(lookup_result("i"), ERR_TIMEOUT);
+	assert_int_equal(find("i", 0), 1);
+	answer = "";
+	silent = 0;
+	EVENTUALLY(lookup_result("i") == ERR_NOT_FOUND);
+	assert_false(lookup_restart("192.0.2.1"));
+}
+
+TEST(a_child_saves_the_answer_that_a_command_has_not_awaited)
+{
+	int status = -1;
+
+	assert_int_equal(find_as("j", "1"), 1);
+	lookup_hand_over("j");
+	assert_int_equal(wait(&status), -1);
+	answer = "2";
+	silent = getpid();
+	assert_int_equal(find("j", LOOKUP_QUICK_MS), 1);
+	lookup_hand_over("j");
+	assert_true(wait(&status) > 0);
+	assert_file("j", HEAD "127.0.0.2\n");
+	assert_int_equal(find_as("j", "2"), 2);
 }
