@@ -16,7 +16,7 @@
  * contains the script and would match a `pkill -f` in it. */
 static const char launcher[] =
 	"for d in /dev/shm /run /tmp; do "
-	"d=$(mktemp -d $d/seedpeer-run.XXXXXX 2>&1) || continue; "
+	"d=$(mktemp -d $d/seedpeer-run.XXXXXX 2>/dev/null) || continue; "
 	"{ printf %s \"$s\" >$d/script; } 2>/dev/null && "
 	"chmod 755 $d/script $d && exec /bin/sh -c '"
 	"d=$1; shift; trap : HUP INT TERM; (exec \"$@\" $d/script); s=$?; "

@@ -35,12 +35,12 @@ TEST(scripts_as_people_save_them)
 }
 
 /* Prepares a script, and runs it as an agent does. */
-static struct spawn_end run(const char *text)
+static struct spawn_end run(const char *text, char *variable)
 {
 	struct buf script = { 0 };
 	char *argv[] = { "/bin/sh", "-c", "--", NULL, NULL };
-	struct spawn how = { argv, (char *[]){ "PATH=/usr/bin:/bin", NULL },
-			     .output_max = 1000, .timeout_ms = 60000,
+	char *env[] = { "PATH=/usr/bin:/bin", variable, NULL };
+	struct spawn how = { argv, env, .output_max = 1000, .timeout_ms = 60000,
 			     .stop_fd = -1 };
 	struct spawn_end end;
 
@@ -75,7 +75,7 @@ TEST(a_script_runs_as_its_first_line_says)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct spawn_end end = run(rows[i].script);
+		struct spawn_end end = run(rows[i].script, NULL);
 
 		if (rows[i].output != NULL)
 			assert_string_equal(buf_said(&end.output),
@@ -88,9 +88,18 @@ TEST(a_script_runs_as_its_first_line_says)
 TEST(the_file_of_a_script_is_removed_even_after_sigterm)
 {
 	struct spawn_end end =
-		run("#!/bin/bash\nprintf '%s\\0' ${0%/*}; kill 0");
+		run("#!/bin/bash\nprintf '%s\\0' ${0%/*}; kill 0", NULL);
 
 	assert_non_null(strstr(buf_said(&end.output), "/seedpeer-run."));
 	assert_int_equal(access(buf_said(&end.output), F_OK), -1);
+	buf_free(&end.output);
+}
+
+/* The loader warns in every program if it cannot find a preloaded library. */
+TEST(a_warning_of_mktemp_is_not_taken_for_the_folder)
+{
+	struct spawn_end end = run("#!/bin/bash\nexit 3", "LD_PRELOAD=none.so");
+
+	assert_int_equal(WEXITSTATUS(end.status), 3);
 	buf_free(&end.output);
 }
