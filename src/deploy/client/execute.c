@@ -6,13 +6,11 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
-#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
 
 #define TICKET_PATIENCE_MS 10000
 #define GRACE_MS 5000 /* for the answer of a command that has timed out */
-#define LATE_INPUT_MS 1000 /* from the start, for the writer of a pipe */
 
 static bool read_script(const char *operand, struct buf *script)
 {
@@ -24,16 +22,15 @@ static bool read_script(const char *operand, struct buf *script)
 	return script_prepare(script);
 }
 
-/* Warns if input is there by the deadline, and returns whether it did. It reads
- * nothing, because the input may belong to a loop around this command. An open
- * pipe alone is no input: ssh gives one to every command. */
-static bool warn_of_input(int64_t deadline_ms)
+/* Warns if input is waiting, and returns whether it did. It reads nothing,
+ * because the input may belong to a loop around this command. An open pipe
+ * alone is no input: ssh gives one to every command. */
+static bool warn_of_input(void)
 {
-	struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
 	int bytes = 0;
 
-	if (isatty(input.fd) || poll(&input, 1, clock_left(deadline_ms)) <= 0 ||
-	    ioctl(input.fd, FIONREAD, &bytes) != 0 || bytes == 0)
+	if (isatty(STDIN_FILENO) ||
+	    ioctl(STDIN_FILENO, FIONREAD, &bytes) != 0 || bytes == 0)
 		return false;
 	SAY("standard input is not passed to the command; 'run -' reads a "
 	    "script from it");
@@ -106,14 +103,14 @@ int command_run(const struct arguments *a)
 {
 	static struct asking k;
 	static struct buf script;
-	int64_t deadline_ms, input_ms = clock_ms() + LATE_INPUT_MS;
+	int64_t deadline_ms;
 	bool input_done;
 	size_t passed = 0;
 	int status;
 
 	if (!read_script(a->operands[0], &script))
 		return EXIT_WITH(EXIT_USAGE);
-	input_done = strcmp(a->operands[0], "-") == 0 || warn_of_input(0);
+	input_done = strcmp(a->operands[0], "-") == 0 || warn_of_input();
 	if ((status = ask_open(&k, a, LANE_RUN, "")) != EXIT_DONE)
 		return status;
 	ask_compose(&k, QUESTION_TICKET, 0);
@@ -131,8 +128,8 @@ int command_run(const struct arguments *a)
 		passed += k.at[i].result == VERDICT_OK;
 	}
 	fflush(stdout);
-	if (!input_done && !fleet_interrupted)
-		warn_of_input(input_ms);
+	if (!input_done)
+		warn_of_input();
 	SAY("%zu of %zu machines succeeded%s", passed, k.fleet.count,
 	    k.sent && fleet_interrupted ? "; commands that have begun continue"
 					: "");
