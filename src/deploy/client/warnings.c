@@ -28,13 +28,15 @@ void warn_of_set_ids(const char *file, const char *where)
 	    file, where);
 }
 
+/* Fails at the first such file, because `chmod -R g+s` marks every file. */
 static bool check_set_ids(void *target, const struct tree_node *node)
 {
-	if (S_ISREG(node->stat.st_mode) &&
-	    target_drops_set_ids(target, node->stat.st_mode, node->depth == 0))
-		warn_of_set_ids(node->depth > 0 ? node->path : node->name,
-				"in the source");
-	return true;
+	if (!S_ISREG(node->stat.st_mode) ||
+	    !target_drops_set_ids(target, node->stat.st_mode, node->depth == 0))
+		return true;
+	warn_of_set_ids(node->depth > 0 ? node->path : node->name,
+			"in the source");
+	return false;
 }
 
 void warn_of_source(const struct release *r, const char *root, FILE *content,

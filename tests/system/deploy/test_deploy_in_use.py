@@ -200,8 +200,10 @@ def test_files_are_moved_aside_within_their_subvolume(net):
 def test_the_setuid_and_setgid_bits_of_prepare_stay(solo):
     site = folder(solo.work / "site", a="", b="")
     (site / "a").chmod(0o4755)
+    (site / "b").chmod(0o2755)
     pushed = solo.push(solo.target("app"), site).expect("0 applied")
     assert "setgid bit of a (in the source)" in pushed.stderr
+    assert pushed.stderr.count("setgid") == 1
     pushed = solo.push(solo.target("app", prepare="chmod 4755 $NEW/a; chmod 2755 $NEW/b"), site)
     assert "setuid" not in pushed.expect("0 applied").stderr
     folder(solo.root, one="", two="")
