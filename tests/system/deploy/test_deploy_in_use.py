@@ -229,6 +229,7 @@ def test_tar_brings_the_owners_of_an_archive_only_to_a_job(solo):
     assert "setgid bit of one (a)" in pushed.expect("0 applied").stderr
     assert stat.S_IMODE((solo.root / "one").stat().st_mode) == 0o755
     assert "one: dropped a setuid" in solo.first.agent.err()
+    assert "setuid" not in solo.send(solo.target("one"), "2").expect("0 applied").stderr
     for name, more, mode in ("plain", "", 0o755), ("asked", "; chmod 4755 $NEW", 0o4755):
         target = solo.target(name, prepare=f"tar -xf $NEW; mv file $NEW{more}")
         pushed = solo.push(target, site / "a.tar").expect("0 applied")
