@@ -112,12 +112,15 @@ def test_a_full_disk_is_measured_and_not_read_from_the_error(net):
         target = fleet.target("app", path=disk / "app", prepare=prepare)
         return fleet.release("1", target=target)
     push("echo No space left on device; false").expect("1 failed skipped")
-    for options, step in ("size=1m", "prepare"), ("ro", "path"):
+    tmp = f"; mount --rbind {net.directory} {net.directory}; mount --rbind /tmp /tmp"
+    for options, more, step in (("size=1m", "", "prepare"), ("ro", "", "path"),
+                                ("rw", f"{tmp}; mount -o remount,bind,ro /tmp", "prepare")):
         a.stop_agent()
         a.enter = ["unshare", "-m", "sh", "-ec",
-                   f'mount -t tmpfs -o {options},mode=755 small {disk}; exec "$@"', "sh"]
+                   f'mount -t tmpfs -o {options},mode=755 small {disk}{more}; exec "$@"', "sh"]
         a.start_agent()
-        outcome = push("head -c 2M /dev/zero 2> /dev/null > large || { rm large; false; }")
+        outcome = push("test -w /tmp && head -c 2M /dev/zero 2> /dev/null > large || "
+                       "{ rm large; false; }")
         assert outcome.expect("1 failed applied")["a"]["error"].startswith(step)
 
 
