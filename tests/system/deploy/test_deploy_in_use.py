@@ -200,8 +200,10 @@ def test_files_are_moved_aside_within_their_subvolume(net):
 def test_the_setuid_and_setgid_bits_of_prepare_stay(solo):
     site = folder(solo.work / "site", a="", b="")
     (site / "a").chmod(0o4755)
+    (site / "b").chmod(0o2755)
     pushed = solo.push(solo.target("app"), site).expect("0 applied")
     assert "setgid bit of a (in the source)" in pushed.stderr
+    assert pushed.stderr.count("setgid") == 1
     pushed = solo.push(solo.target("app", prepare="chmod 4755 $NEW/a; chmod 2755 $NEW/b"), site)
     assert "setuid" not in pushed.expect("0 applied").stderr
     folder(solo.root, one="", two="")
@@ -227,6 +229,7 @@ def test_tar_brings_the_owners_of_an_archive_only_to_a_job(solo):
     assert "setgid bit of one (a)" in pushed.expect("0 applied").stderr
     assert stat.S_IMODE((solo.root / "one").stat().st_mode) == 0o755
     assert "one: dropped a setuid" in solo.first.agent.err()
+    assert "setuid" not in solo.send(solo.target("one"), "2").expect("0 applied").stderr
     for name, more, mode in ("plain", "", 0o755), ("asked", "; chmod 4755 $NEW", 0o4755):
         target = solo.target(name, prepare=f"tar -xf $NEW; mv file $NEW{more}")
         pushed = solo.push(target, site / "a.tar").expect("0 applied")
