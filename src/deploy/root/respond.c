@@ -60,7 +60,7 @@ static void execute(const struct job *j, int64_t left_ms, int stop_fd,
 			     .stop_fd = stop_fd,
 			     .dies_with_us = true,
 			     .keeps_children = true,
-			     .adopts_orphans = true,
+			     .ends_descendants = true,
 			     .tail_max = q->output_max };
 	struct spawn_end end;
 	int status;

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -25,7 +24,8 @@
 #define PIPE_PIECES 4    /* as many as a pipe holds */
 #define FLOOD_PAUSE_MS 1 /* after each piece that is thrown away: 16 MB/s */
 #define LOOK_MS 20       /* how often we look where no pidfd can be had */
-#define REAP_MS 100      /* how often we look for orphans that have ended */
+#define WAKE_MS 100      /* how soon we notice the end of a suspend */
+#define SESSIONS_MAX 64
 #define LINGER_MS 500    /* for the output of children that are kept */
 #define EXIT_MS 100      /* for other children to end by themselves */
 #define KILL_MS 30000    /* SIGKILL waits for a slow disk; not for ever */
@@ -58,6 +58,8 @@ struct run {
 	int out_fd; /* our end of the pipe; -1: closed */
 	int err_fd; /* the same for stderr, if that is apart */
 	int lifeline[2]; /* a pipe for tie(); -1: none */
+	pid_t sessions[SESSIONS_MAX]; /* see note_sessions */
+	size_t session_count;
 	enum stage stage;
 	int64_t deadline_ms; /* of the stage, or of those it left behind */
 	bool ended;
@@ -398,13 +400,40 @@ static bool is_descendant(pid_t pid)
 	return false;
 }
 
+static bool in_noted_session(const struct run *r, pid_t pid)
+{
+	for (size_t i = 0; i < r->session_count; i++)
+		if (getsid(pid) == r->sessions[i])
+			return true;
+	return false;
+}
+
+/* Notes the sessions of all descendants, before a signal orphans any. A daemon
+ * that has detached itself is no descendant. */
+static void note_sessions(struct run *r)
+{
+	DIR *all = opendir("/proc");
+
+	if (all == NULL)
+		return;
+	for (const struct dirent *e;
+	     r->session_count < SESSIONS_MAX && (e = readdir(all)) != NULL;) {
+		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
+		pid_t session = getsid(pid);
+
+		if (session > 0 && session != getsid(0) &&
+		    !in_noted_session(r, pid) && is_descendant(pid))
+			r->sessions[r->session_count++] = session;
+	}
+	closedir(all);
+}
+
 /* Sends the signal once to each process of the program's session (getsid) or
- * group (getpgid), and to the descendants that a timeout ends. Returns whether
+ * group (getpgid), and of the noted sessions. Returns whether
  * one of them is still running. No system call addresses a session, so without
  * /proc this reaches only the group. */
 static bool signal_all(const struct run *r, pid_t (*id_of)(pid_t), int number)
 {
-	bool descendants = r->s->adopts_orphans && r->end->timed_out;
 	bool running = false;
 	DIR *all;
 
@@ -416,8 +445,7 @@ static bool signal_all(const struct run *r, pid_t (*id_of)(pid_t), int number)
 		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
 
 		if (pid > 0 &&
-		    (id_of(pid) == r->pid ||
-		     (descendants && is_descendant(pid))) &&
+		    (id_of(pid) == r->pid || in_noted_session(r, pid)) &&
 		    kill(pid, getpgid(pid) == r->pid ? 0 : number) == 0)
 			running |= is_running(pid);
 	}
@@ -475,6 +503,8 @@ static void press(struct run *r)
 	r->deadline_ms = clock_ms() + grace_ms(r);
 	switch (r->stage) {
 	case STAGE_WORK:
+		if (r->s->ends_descendants && r->end->timed_out)
+			note_sessions(r);
 		(void)signal_all(r, getsid, SIGTERM);
 		(void)signal_all(r, getsid, SIGCONT); /* for stopped ones */
 		r->stage = STAGE_TERM;
@@ -509,17 +539,6 @@ static void look_whether_ended(struct run *r)
 	r->deadline_ms = clock_ms() + grace_ms(r);
 }
 
-/* Reaps as init would, because a script may wait for a process to vanish. */
-static void reap_orphans(const struct run *r)
-{
-	siginfo_t info = { 0 };
-
-	while (r->s->adopts_orphans &&
-	       waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-	       info.si_pid != 0 && info.si_pid != r->pid)
-		waitpid(info.si_pid, NULL, 0);
-}
-
 /* A descriptor of -1 is not looked at; an error leaves revents 0. */
 static void wait_and_serve(struct run *r)
 {
@@ -535,8 +554,8 @@ static void wait_and_serve(struct run *r)
 	if (left > LOOK_MS && r->pid_fd < 0 && !r->ended)
 		left = LOOK_MS;
 	/* The time of poll also stands still during a suspend. */
-	if (left > REAP_MS && r->s->adopts_orphans)
-		left = REAP_MS;
+	if (left > WAKE_MS && r->s->ends_descendants)
+		left = WAKE_MS;
 	if (poll(fds, 4, left) <= 0)
 		return;
 	if (fds[0].revents != 0)
@@ -605,8 +624,6 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 	enum err e;
 
 	*end = (struct spawn_end){ 0 };
-	if (s->adopts_orphans)
-		(void)prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L);
 	e = start(&r);
 	if (e != ERR_OK)
 		return e;
@@ -614,7 +631,6 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 	while (!is_over(&r)) {
 		wait_and_serve(&r);
 		look_whether_ended(&r);
-		reap_orphans(&r);
 		if (keeps_children(&r))
 			tie(r.lifeline, 0);
 		if (!r.ended && clock_ms() >= r.deadline_ms) {
@@ -623,7 +639,6 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 		}
 	}
 	clear_away(&r);
-	reap_orphans(&r);
 	cut_lifeline(&r);
 	return ERR_OK;
 }

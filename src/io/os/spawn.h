@@ -27,10 +27,9 @@ struct spawn {
 	int stop_fd; /* readable, and left so: end it now */
 	bool dies_with_us;    /* its group, even if this process is killed */
 	bool keeps_children;  /* if the program exits by itself */
-	/* The timeout ends all descendants, also in other sessions, and is
-	 * noticed at once after a suspend. This process becomes their
-	 * subreaper, so it must have no other children, and exit afterwards. */
-	bool adopts_orphans;
+	/* The timeout also ends the sessions of this process's descendants, and
+	 * is noticed at once after a suspend. */
+	bool ends_descendants;
 	/* If set, its stderr is separate, and this much of the end is kept. */
 	size_t errors_max;
 	size_t tail_max; /* without errors_max: likewise for all output */

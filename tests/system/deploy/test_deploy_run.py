@@ -139,12 +139,15 @@ def test_the_root_process_takes_its_name_from_its_own_configuration(net):
 def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net):
     fleet = Solo(net)
     kept = int(fleet.run("setsid sleep 99 >&- 2>&- & echo $!").expect("0 ok")["a"]["output"])
-    row = fleet.run("echo $$; trap '' TERM; (setsid sleep 99 & echo $!); setsid sleep 99 & "
-                    "echo $!; wait", "--all", "--wait", SHORT_WAIT)["a"]
+    row = fleet.run("echo $$; trap '' TERM; (setsid sleep 99 >&- 2>&- & echo $!); "
+                    "setsid sleep 99 & echo $!; wait", "--all", "--wait", SHORT_WAIT)["a"]
     assert os.path.exists(f"/proc/{kept}/exe")
     os.kill(kept, signal.SIGKILL)
     assert (row["result"], row["status"]) == ("timeout", None)
-    assert [os.path.exists(f"/proc/{pid}/exe") for pid in row["output"].split()] == [False] * 3
+    shell, detached, child = row["output"].split()
+    assert [os.path.exists(f"/proc/{pid}/exe") for pid in (shell, detached, child)] == [
+        False, True, False]
+    os.kill(int(detached), signal.SIGKILL)
     go = fleet.work / "go"
     argv = fleet.first.argv("run", f"until [ -e {go} ]; do sleep 0.1; done", "--all",
                             "--sign", fleet.key)
@@ -155,11 +158,10 @@ def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net
 
 
 @pytest.mark.slow
-def test_orphans_are_reaped_and_a_suspend_counts_against_the_wait(net, clock):
+def test_a_suspend_counts_against_the_wait(net, clock):
     fleet = Solo(net)
     fleet.restart_agent(env=clock.env)
-    orphan = "pid=$(sleep 0.1 & echo $!); while kill -0 $pid; do sleep 0.05; done 2>&-"
-    with running(fleet, orphan) as run:
+    with running(fleet) as run:
         clock(0, uptime=3600)
         wait_until(lambda: not os.path.exists(f"/proc/{run.script}"))
     finish(run).expect("1 timeout")
