@@ -78,9 +78,9 @@ static bool prepare(const struct place *p, const struct target *t)
 	return chdir("/") == 0 ? ok : FAIL("agent: %m");
 }
 
-/* Tests whether the folder's disk is full or failing. A step may have deleted
- * what it could not finish, so a little room still counts as full. */
-static bool has_disk_fault(const char *folder)
+/* Returns the errno of a write to the folder's disk, or 0. A step may have
+ * deleted what it could not finish, so a little room still counts as full. */
+static int probe_disk(const char *folder)
 {
 	char path[PATH_MAX];
 	int fd, error;
@@ -91,7 +91,7 @@ static bool has_disk_fault(const char *folder)
 			? errno
 			: posix_fallocate(fd, 0, ROOM_MIN_BYTES);
 	files_close(fd);
-	return decide_disk_fault(error);
+	return error;
 }
 
 /* Resolves USER:GROUP, as names or numbers. A name alone implies its login
@@ -260,7 +260,9 @@ bool stage_content(struct record *r, const struct place *p, int channel)
 		return false;
 	}
 	if (release->content.size > 0 && !prepare(p, &release->target)) {
-		if (has_disk_fault(p->staging) || has_disk_fault(P_tmpdir))
+		if (decide_disk_fault(probe_disk(p->staging)) ||
+		    probe_disk(P_tmpdir) == ENOSPC ||
+		    probe_disk("/var/tmp") == ENOSPC)
 			r->blame = BLAME_MACHINE;
 		return false;
 	}
