@@ -1,5 +1,6 @@
 """`deploy check` examines the machines now, and prints only their problems."""
 
+import contextlib
 import shutil
 import signal
 import time
@@ -22,6 +23,20 @@ def problems(fleet, *words):
 
 def begin(fleet):
     return fleet.net.start(fleet.first.argv("check", "--json"), "check", expect=None)
+
+
+@contextlib.contextmanager
+def answered_by_a_member(fleet, findings):
+    """Starts a check, and writes its answer while the agent is stopped."""
+    signal_family(fleet.first.agent.pid, signal.SIGSTOP)
+    try:
+        check = fleet.net.start(fleet.first.argv("check"), "check", expect=1)
+        (lane, text), = wait_until(lambda: fleet.first.stored("question"), 30).items()
+        fleet.first.run("--put", f"seedpeer.deploy.answer.{lane}.a",
+                        f"{text.split()[3]} ok 0 0\n{findings}")
+        yield check
+    finally:
+        signal_family(fleet.first.agent.pid, signal.SIGCONT)
 
 
 @pytest.mark.sanitize
@@ -102,12 +117,28 @@ def test_questions_are_answered_while_a_reload_hangs_and_the_daemon_restarts(net
 
 
 @pytest.mark.hosts
-def test_a_stopped_seed_has_one_line_also_if_no_agent_runs_beside_it(net):
+def test_a_stopped_seed_that_several_machines_see_has_one_line(net):
     fleet = Fleet(net, "a", "b")
     assert problems(fleet) == []
     net.processes[0].ends()
     rows = Outcome(fleet.first.deploy("check", "--json")).expect("1 wrong")
     assert rows["a"]["target"] is None and rows["a"]["error"].startswith("seed node1: ")
+
+
+def test_each_fault_of_a_machine_has_a_line_and_all_share_one_series(net):
+    fleet = Solo(net)
+    (fleet.first.directory / "state").chmod(0o777)
+    fleet.seed.ends()
+    rows = Outcome(fleet.first.deploy("check", "--json")).expect("1 wrong wrong").rows
+    assert [row["error"].split(":")[0] for row in rows] == ["state", "seed node1"]
+    assert fleet.first.deploy("check", "--metrics").stdout.count(b'result="wrong"') == 1
+
+
+def test_the_asker_reports_a_stopped_seed_that_no_agent_reports(net):
+    fleet = Solo(net)
+    fleet.seed.ends()
+    with answered_by_a_member(fleet, "") as check:
+        assert check.wait(30) == 1 and check.out().startswith(b"a  wrong        seed node1: ")
 
 
 def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
@@ -127,16 +158,8 @@ def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
 
 
 def test_an_answer_that_a_member_has_written_stays_text(net):
-    fleet = Solo(net)
-    signal_family(fleet.first.agent.pid, signal.SIGSTOP)
-    try:
-        check = net.start(fleet.first.argv("check"), "check", expect=1)
-        (lane, text), = wait_until(lambda: fleet.first.stored("question"), 30).items()
-        fleet.first.run("--put", f"seedpeer.deploy.answer.{lane}.a",
-                        f"{text.split()[3]} ok 0 0\napp unhealthy \033[2J\n")
+    with answered_by_a_member(Solo(net), "app unhealthy \033[2J\n") as check:
         assert (check.wait(30), check.out()) == (1, b"a  unhealthy    app  \\x1b[2J\n")
-    finally:
-        signal_family(fleet.first.agent.pid, signal.SIGCONT)
 
 
 @pytest.mark.hosts

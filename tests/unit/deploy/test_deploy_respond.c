@@ -5,6 +5,7 @@
 #include "test.h"
 
 #include "deploy/root/install.h"
+#include "deploy/root/mailbox.h"
 #include "deploy/root/run.h"
 #include "deploy/root/trust.h"
 
@@ -27,9 +28,11 @@ struct packet {
 int64_t __wrap_clock_ms(void);
 
 /* Time stands still, and far ahead, so that no wait is cut short. */
+static int64_t now_ms = INT64_MAX / 2;
+
 int64_t __wrap_clock_ms(void)
 {
-	return INT64_MAX / 2;
+	return now_ms;
 }
 
 bool trust_machine(const char *config, struct about *machine)
@@ -191,6 +194,48 @@ TEST(a_worker_keeps_its_answer_for_the_next_agent_until_it_is_confirmed)
 	close(fd);
 	assert_memory_equal(ask(&first, command).text, "unknown ", 8);
 	assert_int_equal(wait(NULL), -1);
+}
+
+/* The question arrived a minute ago by the real clock, and claims a day. */
+TEST(an_unsigned_command_does_not_choose_how_long_its_worker_stays)
+{
+	struct responder r = { .stop_fd = -1 };
+	int64_t before_ms = now_ms;
+	struct packet ticket;
+	char command[256];
+	pid_t ended = 0;
+
+	now_ms = -60000;
+	ticket = ask(&r, "seedpeer-question 1 ticket 1 0\na\n\n");
+	FORMAT(command,
+	       "seedpeer-question 1 run 2 99\na %s "
+	       "86400000\n\ntrue\n" SIGNATURE_BEGIN,
+	       ticket.text + strlen(ACCEPTED));
+	assert_memory_equal(ask(&r, command).text, "refused ", 8);
+	now_ms = before_ms;
+	for (int i = 0; i < 3000 && (ended = waitpid(-1, NULL, WNOHANG)) == 0;
+	     i++)
+		poll(NULL, 0, 10);
+	for (size_t i = 0; ended == 0 && i < TICKETS; i++)
+		if (r.tickets[i].worker != 0)
+			kill(r.tickets[i].worker, SIGKILL);
+	assert_true(ended > 0);
+}
+
+/* Otherwise any user could supply the result of a command. */
+TEST(the_mailbox_of_another_user_is_refused)
+{
+	struct hash ticket;
+	int listener;
+
+	crypto_random(&ticket, sizeof ticket);
+	if (geteuid() != 0 || seteuid(65534) != 0)
+		skip();
+	listener = mailbox_listen(&ticket);
+	assert_int_equal(seteuid(0), 0);
+	assert_true(listener >= 0);
+	assert_int_equal(mailbox_connect(&ticket), -1);
+	close(listener);
 }
 
 /* Has a new process issue two tickets. Each begins with the same memory. */
