@@ -26,6 +26,7 @@
 
 #define SYSTEM_STATE "/var/lib/seedpeer-deploy"
 #define FAREWELL_MS 5000 /* for the last writes of a process */
+#define RESPAWN_MS 1000
 
 struct child {
 	pid_t pid;
@@ -80,29 +81,38 @@ static int run_courier(int channel, int keeper, const struct lifeline *l)
 	return EXIT_DONE;
 }
 
+static int run_messenger(int responder, const struct lifeline *l)
+{
+	(void)!chdir(l->folder); /* settings may be relative */
+	if (!child_isolate(responder, -1) || !child_become(l->user))
+		return EXIT_WITH(EXIT_FAILED);
+	messenger_run(STDIN_FILENO, l->config);
+	return EXIT_DONE;
+}
+
 /* Starts the messenger once the installer has sent a byte. That has then locked
- * the state, and restored the configuration. */
+ * the state, and restored the configuration. A messenger that dies is replaced,
+ * because a restart of the agent would wait for an installation. */
 static int run_responder(int installer, int stop_fd, const struct lifeline *l,
 			 const char *state)
 {
 	static struct responder r;
+	struct pollfd end = { STDIN_FILENO, POLLIN, 0 };
 	struct child messenger;
+	bool over;
 
 	r = (struct responder){ l->config, state, .stop_fd = stop_fd };
-	if (!child_isolate(installer, stop_fd) ||
-	    recv(STDIN_FILENO, &(char){ 0 }, 1, 0) != 1)
-		return EXIT_FAILED;
-	if (is_child(&messenger)) {
-		if (!child_isolate(messenger.channel, -1) ||
-		    !child_become(l->user))
-			return EXIT_WITH(EXIT_FAILED);
-		messenger_run(STDIN_FILENO, l->config);
-		return EXIT_DONE;
-	}
 	umask(022);
-	if (chdir("/") == 0)
-		respond_run(&r, messenger.channel, STDIN_FILENO);
-	end_child(&messenger, FAREWELL_MS);
+	if (!child_isolate(installer, stop_fd) || chdir("/") != 0 ||
+	    recv(end.fd, &(char){ 0 }, 1, 0) != 1)
+		return EXIT_FAILED;
+	do {
+		if (is_child(&messenger))
+			return run_messenger(messenger.channel, l);
+		over = respond_run(&r, messenger.channel, end.fd);
+		end_child(&messenger, FAREWELL_MS);
+		close(messenger.channel);
+	} while (!over && poll(&end, 1, RESPAWN_MS) == 0);
 	return EXIT_DONE;
 }
 

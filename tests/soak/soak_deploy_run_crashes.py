@@ -19,7 +19,7 @@ def sweep(net, victim, part, late, installing=False):
     rehearsal.sweep(victim, part + 1, PARTS, late)
     summary = rehearsal.conclude()
     assert sum(rehearsal.kills.values()) >= MIN_STEPS[victim] // PARTS, summary
-    if victim.endswith("daemon") and not late:  # messenger and command outlast a short gap
+    if victim.endswith(("daemon", "messenger")) and not late:  # the others outlast a short gap
         assert "ok, ran" in rehearsal.outcomes, summary
     else:
         assert len(rehearsal.outcomes) > 1, summary
@@ -37,6 +37,6 @@ def test_a_kill_during_an_installation(net, victim, part, figures):
     figures(sweep(net, victim, part, late=False, installing=True))
 
 
-@pytest.mark.parametrize("victim", ["own_daemon", "daemon", "messenger", "responder"])
+@pytest.mark.parametrize("victim", ["own_daemon", "daemon", "responder"])
 def test_a_restart_only_after_the_wait(net, victim, part, figures):
     figures(sweep(net, victim, part, late=True))

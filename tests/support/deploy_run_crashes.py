@@ -133,7 +133,9 @@ class Rehearsal:
             host.up()
         elif role in ("messenger", "responder"):
             self.end_installation(host)
-            assert host.agent.wait(30) == 1
+            if role == "messenger":  # the shim would take its successor for a worker
+                host.agent.popen.terminate()
+            assert host.agent.wait(30) == (role == "responder")
             wait_until(lambda: all(map(has_ended, host.helpers)), 30, "the old agent ends")
             self.start_agent(host)
 
@@ -187,7 +189,7 @@ class Rehearsal:
         plan.symlink_to(f"{role} {call} {number}")
         run = Run(self, wait)
         wait_until(lambda: not plan.is_symlink() or not run.process.running(), 90)
-        if late or plan.is_symlink():
+        if late or role == "messenger" or plan.is_symlink():
             run.finish()
         # Asking the victim's daemon would add steps without end.
         wait_until(lambda: not plan.is_symlink() or not self.leftovers(other), 30)

@@ -183,7 +183,7 @@ bool answers_work(struct answers *a, seedpeer *peer,
 {
 	const struct pass p = { a, peer, values, machine };
 	struct examination *e = &a->examination;
-	bool ok = true, was_running = e->running;
+	bool ok = true, was_running = e->running, wanted = false;
 	size_t kept = 0;
 
 	a->due_ms = INT64_MAX;
@@ -199,13 +199,15 @@ bool answers_work(struct answers *a, seedpeer *peer,
 	examination_advance(e, peer);
 	for (struct pending *j = a->at; j < a->at + a->count; j++) {
 		ok = ok && settle(&p, j);
+		wanted |= !j->done && j->examined;
 		if (!j->done)
 			a->at[kept++] = *j;
 	}
 	a->count = kept;
-	if (ok && examination_is_complete(e))
+	/* A `health` that hangs must not outlast the checks that began it. */
+	if (!wanted)
 		examination_end(e);
-	if (was_running && e->task == NULL && e->faults == NULL)
+	if (was_running && wanted && e->task == NULL && e->faults == NULL)
 		work_at(&p, clock_ms() + RETRY_MS);
 	else if (ok && !leaving)
 		examine(&p);

@@ -98,8 +98,7 @@ static bool is_wanted(const struct fleet *f, const char *target)
 	return false;
 }
 
-/* Returns the earlier problem with the same shared cause, or NULL. The cause is
- * the part of the error before its colon. */
+/* Returns the earlier problem with the same shared cause, or NULL. */
 static struct problem *find_cause(const struct check *c, const char *target,
 				  const char *error)
 {
@@ -108,7 +107,7 @@ static struct problem *find_cause(const struct check *c, const char *target,
 
 		if (strcmp(target, FINDING_SHARED) == 0 &&
 		    strcmp(p->target, target) == 0 &&
-		    strncmp(p->error, error, strcspn(error, ":") + 1) == 0)
+		    asked_is_same_cause(p->error, error))
 			return p;
 	}
 	return NULL;
@@ -155,6 +154,7 @@ static struct rollout rollout_of(const struct check *c, const struct machine *m,
 	struct release r;
 	const char *trial;
 
+	o.queued = m->installing > 0;
 	o.was_behind = fleet_stable(&c->before, target, m, &r) &&
 		       verdict_of_status(m, &m->result, &r) == VERDICT_BEHIND;
 	for (size_t i = 0; i < values->count && !o.on_trial; i++) {
@@ -228,27 +228,27 @@ static void list_problems(struct check *c, bool again)
 }
 
 /* Adds the seeds that this machine cannot reach, unless another has reported
- * them. A seed may run without an agent; but if a machine was not examined, it
- * may be that one's. */
-static void add_seeds(struct check *c, int64_t deadline_ms)
+ * them. A seed's machine may have no agent, or be off. */
+static void add_seeds(struct check *c, seedpeer_task *task, int64_t deadline_ms)
 {
 	struct fleet *f = &c->k.fleet;
 	struct machine *self = f->machines;
 	struct buf lines = { 0 };
 	struct finding finding;
-	char *json;
+	char *json = NULL;
 
-	for (size_t i = 0; i < f->count; i++) {
-		if (c->k.at[i].result != VERDICT_OK)
-			return;
+	for (size_t i = 0; i < f->count; i++)
 		if (strcmp(f->machines[i].about.name, f->self) == 0)
 			self = &f->machines[i];
+	if (network_await(task, clock_left(deadline_ms), &json)) {
+		finding_format_faults(json, &lines);
+	} else if (errno != ENOTSUP) {
+		error_set("seeds: not all have answered: %s",
+			  errno == EINPROGRESS ? "--wait is over"
+					       : error_text());
+		finding_format(FINDING_OWN, VERDICT_WRONG, error_text(),
+			       &lines);
 	}
-	if (*c->a->machines.data != '\0' || *c->a->tags.data != '\0' ||
-	    !network_ask(f->peer, "faults seeds", clock_left(deadline_ms),
-			 &json))
-		return;
-	finding_format_faults(json, &lines);
 	for (const char *at = buf_said(&lines); finding_parse(&at, &finding);)
 		if (find_cause(c, finding.target, finding.error) == NULL)
 			add(c, self, finding.target, finding.result,
@@ -315,12 +315,16 @@ int command_check(const struct arguments *a)
 	int status = ask_open(&c.k, a, LANE_CHECK,
 			      " " KEY_RELEASE "> " KEY_RESULT "> " KEY_HAD ">");
 	int64_t deadline_ms = clock_ms() + a->wait_ms;
+	seedpeer_task *seeds = NULL;
 
 	if (status != EXIT_DONE)
 		return status;
 	c.a = a;
 	f->ignores_edits = true;
-	if (!network_list(f->peer, KEY_RELEASE ">", &c.before.values))
+	if (!network_list(f->peer, KEY_RELEASE ">", &c.before.values) ||
+	    (*a->machines.data == '\0' && *a->tags.data == '\0' &&
+	     !network_ok(seedpeer_begin(f->peer, SEEDPEER_ASK, "faults seeds",
+					-1, &seeds))))
 		return EXIT_WITH(EXIT_UNREACHABLE);
 	ask_compose(&c.k, QUESTION_CHECK, 0);
 	for (bool again = false, more = true; more; again = true) {
@@ -329,6 +333,7 @@ int command_check(const struct arguments *a)
 		more = !fleet_interrupted && clock_ms() < deadline_ms &&
 		       ask_compose(&c.k, QUESTION_CHECK, 0) > 0;
 	}
-	add_seeds(&c, deadline_ms);
+	if (seeds != NULL)
+		add_seeds(&c, seeds, fleet_interrupted ? 0 : deadline_ms);
 	return ask_close(&c.k, print_all(&c));
 }

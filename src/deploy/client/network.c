@@ -192,12 +192,8 @@ static int compare_machines(const void *a, const void *b)
 		      ((const struct machine *)b)->about.name);
 }
 
-bool network_ask(seedpeer *p, const char *command, int timeout_ms, char **json)
+bool network_await(seedpeer_task *task, int timeout_ms, char **json)
 {
-	seedpeer_task *task;
-
-	if (!network_ok(seedpeer_begin(p, SEEDPEER_ASK, command, -1, &task)))
-		return false;
 	poll(&(struct pollfd){ seedpeer_task_fd(task), POLLIN, 0 }, 1,
 	     timeout_ms);
 	return network_ok(seedpeer_finish(task, json)) ||
@@ -207,10 +203,12 @@ bool network_ask(seedpeer *p, const char *command, int timeout_ms, char **json)
 bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 		      struct machine **machines, size_t *count)
 {
+	seedpeer_task *task;
 	char *json = NULL;
 	bool doubtful;
 
-	if (!network_ask(p, command, timeout_ms, &json))
+	if (!network_ok(seedpeer_begin(p, SEEDPEER_ASK, command, -1, &task)) ||
+	    !network_await(task, timeout_ms, &json))
 		return false;
 	*count = 0;
 	doubtful = answer_is(json, "incomplete", "true");

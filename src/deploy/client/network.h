@@ -65,8 +65,8 @@ bool network_list(seedpeer *p, const char *patterns, struct listing *l);
 /* Waits for a followed value to change, and returns whether one has. A signal
  * also ends the wait. So does one of the `others`, which counts as a change. */
 bool network_wait(seedpeer *p, const int *others, size_t count, int timeout_ms);
-/* Calls seedpeer_ask with a time limit. */
-bool network_ask(seedpeer *p, const char *command, int timeout_ms, char **json);
+/* Finishes a task of SEEDPEER_ASK, or abandons it when the time is up. */
+bool network_await(seedpeer_task *task, int timeout_ms, char **json);
 /* Asks for "self" or "members all", and returns the named members, sorted. The
  * caller frees them. */
 bool network_machines(seedpeer *p, const char *command, int timeout_ms,

@@ -56,7 +56,7 @@ bool asked_is_in_progress(enum verdict v, const struct result *r,
 	if (o->installing > r->failed_serial)
 		return true;
 	if (v == VERDICT_BEHIND)
-		return !o->was_behind;
+		return !o->was_behind || o->queued;
 	return (v == VERDICT_AHEAD || v == VERDICT_UNSELECTED) && o->on_trial &&
 	       o->trial_age_ms < TRIAL_STALL_MS &&
 	       o->trial_age_ms > -TRIAL_STALL_MS;
@@ -68,6 +68,13 @@ bool asked_needs_confirmation(enum verdict problem, uint64_t installing,
 	return (installing > 0 || problem == VERDICT_BEHIND ||
 		problem == VERDICT_NO_ANSWER) &&
 	       (earlier == NULL || *earlier != installing);
+}
+
+bool asked_is_same_cause(const char *a, const char *b)
+{
+	return strncmp(a, "seed ", strlen("seed ")) == 0
+		       ? strncmp(a, b, strcspn(a, ":") + 1) == 0
+		       : strcmp(a, b) == 0;
 }
 
 enum ending asked_ending(const struct asked_tally *t)

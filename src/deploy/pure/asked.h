@@ -26,6 +26,7 @@ struct rollout {
 	bool was_behind;      /* the stable release when the check began */
 	bool on_trial;        /* the installed release is offered as a trial */
 	int64_t trial_age_ms; /* since its latest wave began */
+	bool queued;          /* the agent is installing some target */
 };
 
 /* Decides whether a push that is in progress explains a problem. */
@@ -36,6 +37,10 @@ bool asked_is_in_progress(enum verdict v, const struct result *r,
  * target. `earlier` is the `installing` of its previous answer, or NULL. */
 bool asked_needs_confirmation(enum verdict problem, uint64_t installing,
 			      const uint64_t *earlier);
+
+/* Decides whether two shared findings have one cause. A seed that is down gives
+ * each machine another error. */
+bool asked_is_same_cause(const char *a, const char *b);
 
 enum ending { ENDING_SUCCESS, ENDING_FAILURE, ENDING_NO_DAEMON };
 

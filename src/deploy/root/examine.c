@@ -7,25 +7,24 @@
 #include "io/os/clock.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <sys/inotify.h>
-#include <sys/param.h>
 
-#define REST_MS 3000 /* after an examination, at least */
-/* A rest, or an examination with problems, ends after this. */
-#define LONG_MS 14000
+/* Has the kernel kill this process at the next event of the descriptor. */
+static bool die_at_event(int fd)
+{
+	return fcntl(fd, F_SETOWN, getpid()) == 0 &&
+	       fcntl(fd, F_SETSIG, SIGKILL) == 0 &&
+	       fcntl(fd, F_SETFL, O_ASYNC) == 0;
+}
 
-/* Has the kernel kill this process when a record is replaced. The installer
- * does that before each phase, so it cannot change a file unnoticed. */
+/* The installer replaces a record before each phase, so it cannot change a file
+ * unnoticed. */
 static void die_at_next_phase(const char *state)
 {
 	int fd = inotify_init1(IN_CLOEXEC);
 
-	if (fd < 0 || fcntl(fd, F_SETOWN, getpid()) != 0 ||
-	    fcntl(fd, F_SETSIG, SIGKILL) != 0 ||
-	    fcntl(fd, F_SETFL, O_ASYNC) != 0 ||
-	    inotify_add_watch(fd, state, IN_MOVED_TO) < 0)
+	if (!die_at_event(fd) || inotify_add_watch(fd, state, IN_MOVED_TO) < 0)
 		SAY("cannot watch %s for installations: %m", state);
 }
 
@@ -73,8 +72,6 @@ static void list_installations(const struct records *all, struct buf *found)
 	}
 }
 
-/* It rests after its answer, and no other examination starts meanwhile, so that
- * checks cannot keep the machine busy. */
 void examine_targets(int socket, const char *config, const char *state,
 		     uint64_t output_max)
 {
@@ -83,6 +80,7 @@ void examine_targets(int socket, const char *config, const char *state,
 	struct buf found = { 0 };
 	size_t harmless; /* the length of the findings that are no problem */
 
+	die_at_event(socket);
 	die_at_next_phase(state);
 	if (!records_read(&all, state)) {
 		channel_send_answer(socket, VERDICT_UNKNOWN, error_text());
@@ -95,10 +93,10 @@ void examine_targets(int socket, const char *config, const char *state,
 		    r->installed.release.content.size > 0)
 			examine(socket, r, config, &found);
 		if (found.len > harmless + output_max ||
-		    (found.len > harmless && clock_ms() > start_ms + LONG_MS))
+		    (found.len > harmless &&
+		     clock_ms() > start_ms + EXAMINE_LONG_MS))
 			break;
 	}
 	channel_send_answer(socket, VERDICT_OK, buf_said(&found));
 	buf_free(&found);
-	poll(NULL, 0, (int)MIN(MAX(REST_MS, clock_ms() - start_ms), LONG_MS));
 }

@@ -5,9 +5,12 @@
 
 #include "deploy/pure/question.h"
 
+/* An examination with problems begins no further target after this time. */
+#define EXAMINE_LONG_MS 14000
+
 /* Sends answers to the socket: a provisional one before each `health`, and then
- * the final one. The process is killed when an installation advances, because
- * that could falsify a finding. */
+ * the final one. The process is killed when the other end closes, and when an
+ * installation advances, because that could falsify a finding. */
 void examine_targets(int socket, const char *config, const char *state,
 		     uint64_t output_max);
 

@@ -68,11 +68,14 @@ void mailbox_deliver(int listener, const struct buf *answer, int64_t end_ms,
 		/* A packet must fit whole, whatever the default is. */
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ 2 * ANSWER_MAX },
 			   sizeof(int));
-		confirmed =
-			is_own(fd) &&
-			send(fd, answer->data, answer->len, MSG_NOSIGNAL) > 0 &&
-			await(fd, end_ms, stop_fd) &&
-			recv(fd, &(char){ 0 }, 1, MSG_DONTWAIT) == 1;
+		if (is_own(fd)) {
+			/* The byte also comes early, if the question is gone.
+			 */
+			send(fd, answer->data, answer->len, MSG_NOSIGNAL);
+			confirmed =
+				await(fd, end_ms, stop_fd) &&
+				recv(fd, &(char){ 0 }, 1, MSG_DONTWAIT) == 1;
+		}
 		close(fd);
 	}
 }

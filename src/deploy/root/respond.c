@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define REAP_MS 1000
+#define REST_MS 3000 /* after an examination, at least */
 #define LINGER_MS                                                  \
 	10000 /* of an unpublished answer, after the end of --wait \
 	       */
@@ -170,6 +171,7 @@ static void start_examination(struct responder *r, const struct job *j)
 	pid_t pid = fork_worker(r, j->socket);
 
 	r->examiner = MAX(pid, 0);
+	r->examined_ms = clock_ms();
 	if (pid != 0)
 		return;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -198,11 +200,16 @@ static bool is_running(int *worker)
 	return *worker != 0;
 }
 
-/* Reaps the workers that have ended, and returns whether any is left. */
+/* Reaps the workers that have ended, and returns whether any is left. A rest
+ * follows each examination, so that checks cannot keep the machine busy. */
 static bool reap(struct responder *r)
 {
-	bool running = is_running(&r->examiner);
+	bool examined = r->examiner != 0, running = is_running(&r->examiner);
+	int64_t took_ms = clock_ms() - r->examined_ms;
 
+	if (examined && !running)
+		r->rested_ms = clock_ms() +
+			       MIN(MAX(REST_MS, took_ms), EXAMINE_LONG_MS);
 	for (size_t i = 0; i < TICKETS; i++)
 		running |= is_running(&r->tickets[i].worker);
 	return running;
@@ -224,7 +231,7 @@ int respond(struct responder *r, const char *text)
 		issue_ticket(r, &j);
 	} else if (j.question.kind == QUESTION_RUN) {
 		worker = start_command(r, &j);
-	} else if (r->examiner == 0) {
+	} else if (r->examiner == 0 && clock_ms() >= r->rested_ms) {
 		start_examination(r, &j);
 	}
 	close(ends[0]);
@@ -263,7 +270,7 @@ static void stop(struct responder *r, int messenger)
 			kill(r->tickets[i].worker, SIGTERM);
 }
 
-void respond_run(struct responder *r, int messenger, int installer)
+bool respond_run(struct responder *r, int messenger, int installer)
 {
 	struct pollfd fds[] = { { messenger, POLLIN, 0 },
 				{ installer, POLLIN, 0 } };
@@ -272,5 +279,7 @@ void respond_run(struct responder *r, int messenger, int installer)
 		poll(fds, 2, reap(r) ? REAP_MS : -1);
 	while (fds[1].revents == 0 &&
 	       (fds[0].revents == 0 || answer_next(r, messenger)));
-	stop(r, messenger);
+	if (fds[1].revents != 0)
+		stop(r, messenger);
+	return fds[1].revents != 0;
 }

@@ -12,12 +12,14 @@ struct responder {
 		      */
 	struct ticket tickets[TICKETS];
 	int examiner; /* its process, or 0 */
+	int64_t examined_ms, rested_ms; /* when it began; when the next may */
 };
 
 /* Returns a socket that receives the answer, without its ID, as one packet. If
  * it ends without one, or is -1, a check must be asked again later. */
 int respond(struct responder *r, const char *text);
-/* Answers the messenger until that or the installer closes its channel. */
-void respond_run(struct responder *r, int messenger, int installer);
+/* Answers the messenger until a channel closes. Returns whether that was the
+ * installer's, which ends the agent. */
+bool respond_run(struct responder *r, int messenger, int installer);
 
 #endif

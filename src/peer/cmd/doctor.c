@@ -670,7 +670,7 @@ static void look_at_seed_faults(struct doctor *d, bool all)
 				     e == ERR_SYSTEM ? strerror(errno)
 						     : err_text(e));
 		} else if (!all) {
-			look_at_name(d, about, seed->host);
+			look_at_name(d, "name", seed->host);
 		}
 	}
 }

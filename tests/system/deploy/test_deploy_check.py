@@ -1,13 +1,14 @@
 """`deploy check` examines the machines now, and prints only their problems."""
 
 import contextlib
+import os
 import shutil
 import signal
 import time
 
 import pytest
 from deploy_fleet import SHORT_WAIT, Fleet, Outcome
-from deploy_operator import finish, signal_family
+from deploy_operator import family, finish, signal_family
 from deploy_solo import Release, Solo, public
 from net import wait_until
 
@@ -87,7 +88,8 @@ def test_a_health_that_hangs_names_its_target_whatever_its_timeout(net):
     fleet.applies(fleet.target("app", health=f"[ ! -e {hang} ] || sleep 999", timeout=999), "1")
     hang.touch()
     wait_until(lambda: problems(fleet, "--wait", 4) == ["a app unhealthy"], 60)
-    assert fleet.first.stored("question") == {}
+    hang.unlink()
+    assert problems(fleet) == []
 
 
 def test_questions_are_answered_while_a_reload_hangs_and_the_daemon_restarts(net):
@@ -106,6 +108,7 @@ def test_questions_are_answered_while_a_reload_hangs_and_the_daemon_restarts(net
         before = fleet.first.stored("ready")
         fleet.first.restart()
         wait_until(lambda: fleet.first.stored("ready") not in ({}, before))
+        os.kill(family(fleet.first.agent.pid)[4], signal.SIGKILL)  # the messenger
         done = fleet.first.deploy("check")
         assert (done.returncode, done.stdout) == (0, b"") and b"a is installing" in done.stderr
         down.touch()
@@ -132,6 +135,13 @@ def test_each_fault_of_a_machine_has_a_line_and_all_share_one_series(net):
     rows = Outcome(fleet.first.deploy("check", "--json")).expect("1 wrong wrong").rows
     assert [row["error"].split(":")[0] for row in rows] == ["state", "seed node1"]
     assert fleet.first.deploy("check", "--metrics").stdout.count(b'result="wrong"') == 1
+
+
+def test_a_seed_that_is_still_silent_at_the_end_of_the_wait_is_a_problem(net):
+    fleet = Solo(net)
+    fleet.seed.send_signal(signal.SIGSTOP)
+    wait_until(lambda: b"wrong        seeds: not all have answered: --wait is over"
+               in fleet.first.deploy("check", "--wait", 1).stdout)
 
 
 def test_the_asker_reports_a_stopped_seed_that_no_agent_reports(net):

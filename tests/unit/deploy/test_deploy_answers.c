@@ -15,6 +15,7 @@
 	"\ntrue\n" SIGNATURE_BEGIN
 #define OLD_CHECK "seedpeer-question 1 check 7 99\na\n\n"
 #define CHECK OLD_CHECK QUESTION_DETAILED
+#define LATER_CHECK "seedpeer-question 1 check 8 99\na\n\n" QUESTION_DETAILED
 #define OUTPUT "ok 0 5\ndone\n"
 #define HUNG "timeout 0 0\napp unhealthy hung\n"
 #define FAULTS                                                          \
@@ -27,6 +28,7 @@ static struct world {
 	int asked, root; /* the responder's end of the latest socket */
 	int task, faults_result;
 	bool daemon_is_down;
+	char *later; /* a question in a second lane, or NULL */
 	char published[256];
 } w;
 
@@ -89,8 +91,10 @@ bool network_ok(int result)
 
 struct key key_of_question(const char *lane)
 {
-	(void)lane;
-	return (struct key){ KEY_QUESTION LANE };
+	struct key key;
+
+	FORMAT(key.text, KEY_QUESTION "%s", lane);
+	return key;
 }
 
 struct key key_of_answer(const char *lane, const char *machine)
@@ -102,7 +106,10 @@ struct key key_of_answer(const char *lane, const char *machine)
 
 const char *listing_find(const struct listing *l, const char *key)
 {
-	return strcmp(l->at->key, key) == 0 ? l->at->text : w.published;
+	for (size_t i = 0; i < l->count; i++)
+		if (strcmp(l->at[i].key, key) == 0)
+			return l->at[i].text;
+	return w.published;
 }
 
 static int ask(void *ctx, const char *text)
@@ -121,9 +128,9 @@ static int ask(void *ctx, const char *text)
 /* Makes enough passes for all that is due at this moment. */
 static bool work(char *question, bool leaving)
 {
-	const struct listing values = {
-		&(struct listed){ KEY_QUESTION LANE, question, 0 }, 1
-	};
+	struct listed all[] = { { KEY_QUESTION LANE, question, 0 },
+				{ KEY_QUESTION LANE "x", w.later, 0 } };
+	const struct listing values = { all, w.later != NULL ? 2 : 1 };
 	bool ok = true;
 
 	for (int i = 0; i < 3; i++)
@@ -231,20 +238,26 @@ TEST(a_slow_health_gives_a_provisional_answer_and_an_interruption_none)
 /* The application may have stopped since that examination began. */
 TEST(a_later_check_shares_only_the_provisional_answer)
 {
-	char later[] = CHECK;
+	begin(OLD_CHECK);
+	w.faults_result = -ENOTSUP;
+	w.later = LATER_CHECK;
+	answer(HUNG);
+	work(OLD_CHECK, false);
+	w.now_ms += 60000;
+	work(OLD_CHECK, false);
+	assert_string_equal(w.published, "8 " HUNG);
+	answer("ok 0 0\n");
+	work(OLD_CHECK, false);
+	assert_string_equal(w.published, "7 ok 0 0\n");
+	assert_int_equal(w.asked, 2);
+}
 
-	*strchr(later, '7') = '8';
+TEST(a_hung_examination_ends_with_the_last_check_that_began_it)
+{
 	begin(CHECK);
 	w.faults_result = -ENOTSUP;
 	answer(HUNG);
-	work(later, false);
-	w.now_ms += 60000;
-	work(later, false);
-	assert_string_equal(w.published, "8 " HUNG);
-	answer("ok 0 0\n");
-	work(later, false);
-	assert_string_equal(w.published, "8 " HUNG);
-	answer("ok 0 0\napp edited \n");
-	work(later, false);
-	assert_string_equal(w.published, "8 ok 0 0\napp edited \n");
+	work(CHECK, false);
+	work(LATER_CHECK, false);
+	assert_int_equal(w.asked, 2);
 }

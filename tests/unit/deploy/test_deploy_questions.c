@@ -173,6 +173,11 @@ TEST(the_problems_that_a_push_in_progress_explains)
 		{ true, VERDICT_BEHIND, 0, { 7, .was_behind = true } },
 		{ true, VERDICT_BEHIND, 0, { .was_behind = false } },
 		{ false, VERDICT_BEHIND, 0, { .was_behind = true } },
+		{ true,
+		  VERDICT_BEHIND,
+		  0,
+		  { .was_behind = true, .queued = true } },
+		{ false, VERDICT_FAILED, 7, { .queued = true } },
 		{ true, VERDICT_FAILED, 6, { .installing = 7 } },
 		{ false, VERDICT_FAILED, 7, { .installing = 7 } },
 		{ false, VERDICT_FAILED, 8, { .installing = 7 } },
@@ -180,11 +185,14 @@ TEST(the_problems_that_a_push_in_progress_explains)
 		{ true, VERDICT_AHEAD, 0, { .on_trial = true } },
 		{ true, VERDICT_UNSELECTED, 0, { .on_trial = true } },
 		{ false, VERDICT_AHEAD, 0, { .on_trial = false } },
-		{ false, VERDICT_AHEAD, 0, { 0, false, true, TRIAL_STALL_MS } },
 		{ false,
 		  VERDICT_AHEAD,
 		  0,
-		  { 0, false, true, -TRIAL_STALL_MS } },
+		  { .on_trial = true, .trial_age_ms = TRIAL_STALL_MS } },
+		{ false,
+		  VERDICT_AHEAD,
+		  0,
+		  { .on_trial = true, .trial_age_ms = -TRIAL_STALL_MS } },
 		{ false, VERDICT_NO_ANSWER, 0, { .on_trial = true } },
 	};
 
@@ -211,6 +219,17 @@ TEST(a_problem_must_outlast_two_examinations_in_one_installation)
 		assert_true(asked_needs_confirmation(v, 7, &other));
 		assert_false(asked_needs_confirmation(v, 7, &same));
 	}
+}
+
+TEST(shared_findings_have_one_cause_if_they_are_equal_or_about_one_seed)
+{
+	assert_true(asked_is_same_cause("seed a: refused", "seed a: timeout"));
+	assert_false(
+		asked_is_same_cause("seed a: refused", "seed ab: refused"));
+	assert_false(
+		asked_is_same_cause("seed a: refused", "name: a: unknown"));
+	assert_true(asked_is_same_cause("files: x", "files: x"));
+	assert_false(asked_is_same_cause("files: x", "files: y"));
 }
 
 TEST(the_exit_status_of_run_and_check)

@@ -137,7 +137,6 @@ TEST(a_check_examines_every_installed_target)
 	final = receive(fd);
 	close(fd);
 	assert_true(r.examiner > 0);
-	kill(r.examiner, SIGKILL); /* ends its rest */
 	assert_int_equal(waitpid(r.examiner, NULL, 0), r.examiner);
 	assert_string_equal(
 		provisional.text,
@@ -147,13 +146,30 @@ TEST(a_check_examines_every_installed_target)
 		ACCEPTED "busy installing 7\napp edited \ndb unhealthy down\n");
 }
 
+static struct record hung = { .name = "app",
+			      .installed.release.content.size = 1,
+			      .installed.release.target.steps[STEP_HEALTH] =
+				      "hangs" };
+
+TEST(a_withdrawn_examination_ends_and_is_followed_by_a_rest)
+{
+	struct responder r = { .state = "/proc", .stop_fd = -1 };
+	siginfo_t end = { 0 };
+
+	records = &hung;
+	assert_string_not_equal(ask(&r, CHECK).text, "");
+	waitid(P_PID, (id_t)r.examiner, &end, WEXITED | WNOWAIT);
+	assert_int_equal(end.si_status, SIGKILL);
+	assert_string_equal(ask(&r, CHECK).text, "");
+	now_ms += 2999;
+	assert_string_equal(ask(&r, CHECK).text, "");
+	now_ms += 1;
+	assert_string_not_equal(ask(&r, CHECK).text, "");
+	assert_int_equal(waitpid(r.examiner, NULL, 0), r.examiner);
+}
+
 TEST(a_replaced_record_ends_the_examination)
 {
-	static struct record hung = {
-		.name = "app",
-		.installed.release.content.size = 1,
-		.installed.release.target.steps[STEP_HEALTH] = "hangs"
-	};
 	char folder[] = "/tmp/seedpeer-XXXXXX", from[64], to[64];
 	struct responder r = { .state = mkdtemp(folder), .stop_fd = -1 };
 	int fd, status = 0;
@@ -220,6 +236,27 @@ TEST(an_unsigned_command_does_not_choose_how_long_its_worker_stays)
 		if (r.tickets[i].worker != 0)
 			kill(r.tickets[i].worker, SIGKILL);
 	assert_true(ended > 0);
+}
+
+/* The messenger confirms before the command has ended, after Ctrl-C. */
+TEST(an_early_confirmation_ends_the_delivery)
+{
+	struct buf answer = { 0 };
+	struct hash ticket;
+	int listener, first, second;
+
+	crypto_random(&ticket, sizeof ticket);
+	listener = mailbox_listen(&ticket);
+	first = mailbox_connect(&ticket);
+	second = mailbox_connect(&ticket);
+	assert_int_equal(send(first, "", 1, 0), 1);
+	close(first);
+	buf_str(&answer, ACCEPTED);
+	mailbox_deliver(listener, &answer, 0, -1);
+	assert_int_equal(recv(second, &(char){ 0 }, 1, 0), -1);
+	close(second);
+	close(listener);
+	buf_free(&answer);
 }
 
 /* Otherwise any user could supply the result of a command. */
