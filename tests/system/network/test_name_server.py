@@ -12,7 +12,7 @@ from subprocess import PIPE
 
 import bad_days_fleet
 import pytest
-from deploy_fleet import DEPLOY
+from deploy_fleet import DEPLOY, Outcome
 from hosts import ROUTER, run
 from local_host import LIBRARY_CHAT
 from machine_helpers import needs_root
@@ -93,6 +93,26 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     wait_until(lambda: len(list(edge.directory.glob("run/addresses-*"))) == 3, 20)
     done = edge.run("doctor", "--set", "peer.state_dir=")
     assert re.search(rb"note .*slow or silent; using its remembered address", done.stdout)
+
+
+def test_check_has_one_line_for_a_deleted_name_and_none_for_a_slow_name_server(net, network, dns):
+    def check():
+        return Outcome(net.run(*machines[0].prefix, DEPLOY, "-c", "config.ini", "check", "--json"))
+
+    machines = bad_days_fleet.create(net, network)[3:]
+    key = net.directory / "ann"
+    run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(key)])
+    for machine in machines:
+        machine.up()
+        machine.start_agent(key, machine.directory)
+    wait_until(lambda: len(machines[0].values("seedpeer.deploy.agent.>") or ()) == 2, 30)
+    dns.delay = 3
+    assert "2 of 2 machines are fine" in check().expect("0").stderr
+    dns.delay = 0
+    del dns.addresses["host-1.test"]
+    # A slow look-up may still be running, with the former answer.
+    row, = wait_until(lambda: check().rows, 30)
+    assert row["result"] == "wrong" and "host-1.test: not found" in row["error"]
 
 
 def test_wait_holds_without_a_remembered_address(net, network, dns):
