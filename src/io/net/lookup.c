@@ -226,13 +226,17 @@ void lookup_limit(int64_t ms)
 void lookup_seeds(const struct config *c, int64_t deadline_ms)
 {
 	int64_t began_ms = clock_ms();
+	bool silent = false;
 
 	for (size_t i = 0; i < c->seed_count; i++)
 		start(c->seeds[i].host, false);
-	for (size_t i = 0; i < c->seed_count; i++)
-		(void)await(c->seeds[i].host, NULL, LOOKUP_QUICK_MS,
-			    deadline_ms);
-	delay_ms = clock_ms() - began_ms;
+	for (size_t i = 0; i < c->seed_count; i++) {
+		struct name x = await(c->seeds[i].host, NULL, LOOKUP_QUICK_MS,
+				      deadline_ms);
+
+		silent |= x.running;
+	}
+	delay_ms = silent ? clock_ms() - began_ms : 0;
 }
 
 int64_t lookup_delay_ms(void)

@@ -12,9 +12,8 @@
 #define LOOKUP_QUICK_MS 800
 #define LOOKUP_SLOW_MS 6000  /* a second name server is asked after 5 s */
 #define LOOKUP_GUESS_MS 1000 /* for a name without any, if a guess will do */
-#define LOOKUP_SILENT_MS                                    \
-	15000 /* after this, a name server is not just slow \
-	       */
+/* After this, a name server is not just slow. */
+#define LOOKUP_SILENT_MS 15000
 
 /* As sock_resolve, with that patience; also ERR_STOPPED. */
 enum err MUST_CHECK lookup(const char *host, uint16_t port, struct waker *w,
@@ -25,7 +24,7 @@ void lookup_limit(int64_t ms);
 /* Looks up the names of all seeds at once, and waits until the deadline at
  * most. lookup_last has the results. */
 void lookup_seeds(const struct config *c, int64_t deadline_ms);
-/* Returns how long its last call took, which a command deducts from --wait. */
+/* Returns how long its last call waited in vain, to be deducted from --wait. */
 int64_t lookup_delay_ms(void);
 /* Returns the number of the last addresses of a name, without a look-up. */
 size_t lookup_last(const char *host, uint16_t port,

@@ -21,7 +21,7 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 /* Every name is 127.0.0.N for each digit N; without any, it is not found. */
 static const char *_Atomic answer;
 static _Atomic pid_t silent; /* the process that gets no answer */
-static atomic_int questions;
+static atomic_int questions, delay_us;
 static char folder[] = "/tmp/seedpeer-lookup-XXXXXX";
 
 enum err __wrap_sock_resolve(const char *host, uint16_t port,
@@ -33,6 +33,7 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 	questions++;
 	while (silent == getpid())
 		usleep(1000);
+	usleep((useconds_t)delay_us);
 	digits = answer;
 	if (*digits == '\0')
 		return ERR_NOT_FOUND;
@@ -270,4 +271,21 @@ TEST(a_child_saves_the_answer_that_a_command_has_not_awaited)
 	assert_true(wait(&status) > 0);
 	assert_file("j", HEAD "127.0.0.2\n");
 	assert_int_equal(find_as("j", "2"), 2);
+}
+
+TEST(only_a_wait_without_an_answer_is_deducted)
+{
+	static struct config c = { .seed_count = 1, .seeds[0].host = "k" };
+
+	(void)path_of("k");
+	answer = "1";
+	silent = 0;
+	delay_us = 20000;
+	lookup_seeds(&c, INT64_MAX);
+	delay_us = 0;
+	assert_int_equal(lookup_delay_ms(), 0);
+	silent = getpid();
+	lookup_seeds(&c, INT64_MAX);
+	assert_true(lookup_delay_ms() >= LOOKUP_QUICK_MS);
+	assert_int_equal(find_as("k", "1"), 1);
 }
