@@ -66,6 +66,9 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     dns.delay = 1
     assert reach(alpha)["names"] is True
     dns.delay = 0
+    dns.addresses, addresses = {"host-0.test": network.address(0)}, dns.addresses
+    wait_until(lambda: reach(alpha)["names"] is False, 20, "its own name does not count")
+    dns.addresses = addresses
 
     dns.mode = NXDOMAIN
     alpha.down()

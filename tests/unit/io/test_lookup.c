@@ -22,6 +22,7 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 static const char *_Atomic answer;
 static _Atomic pid_t silent; /* the process that gets no answer */
 static atomic_int questions, delay_us;
+static atomic_bool needs_no_output; /* or the name is not found */
 static char folder[] = "/tmp/seedpeer-lookup-XXXXXX";
 
 enum err __wrap_sock_resolve(const char *host, uint16_t port,
@@ -35,7 +36,7 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 		usleep(1000);
 	usleep((useconds_t)delay_us);
 	digits = answer;
-	if (*digits == '\0')
+	if (*digits == '\0' || (needs_no_output && write(1, "", 0) == 0))
 		return ERR_NOT_FOUND;
 	for (*n = 0; *digits != '\0'; digits++)
 		out[(*n)++] =
@@ -267,7 +268,9 @@ TEST(a_child_saves_the_answer_that_a_command_has_not_awaited)
 	answer = "2";
 	silent = getpid();
 	assert_int_equal(find("j", LOOKUP_QUICK_MS), 1);
+	needs_no_output = true;
 	lookup_hand_over("j");
+	needs_no_output = false;
 	assert_true(wait(&status) > 0);
 	assert_file("j", HEAD "127.0.0.2\n");
 	assert_int_equal(find_as("j", "2"), 2);
