@@ -126,6 +126,26 @@ const struct target *decide_restoring(const struct record *r, enum step step)
 		       : &r->attempt.release.target;
 }
 
+/* logind also reports dry runs and sleep, and keeps an action that is over. */
+bool decide_shutdown_near(const char *answer, int64_t now_ms)
+{
+	static const char *const actions[] = { "reboot", "soft-reboot",
+					       "kexec",  "poweroff",
+					       "halt",   "exit" };
+	uint64_t due_us;
+
+	for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+		const char *at = strchr(answer, '"');
+
+		if (at != NULL && text_skip(&at, "\"") &&
+		    text_skip(&at, actions[i]) && text_skip(&at, "\" ") &&
+		    text_number(&at, INT64_MAX, &due_us) &&
+		    llabs((int64_t)due_us / 1000 - now_ms) < SHUTDOWN_NEAR_MS)
+			return true;
+	}
+	return strstr(answer, "b true") != NULL;
+}
+
 bool decide_second_chance(const struct record *failed, uint64_t changed_serial)
 {
 	/* One that keeps crashing the machine stays final. */

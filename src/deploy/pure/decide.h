@@ -8,6 +8,7 @@
 #define INTERRUPTIONS_MAX 3
 #define PAUSE_MIN_MS 1000
 #define PAUSE_MAX_MS 3600000
+#define SHUTDOWN_NEAR_MS 180000 /* a push waits for 300 s by default */
 
 /* The root process's answer to a release, which decides about a retry. */
 enum outcome {
@@ -66,6 +67,10 @@ bool decide_swapped(const struct record *r, struct sighting path,
 		    struct sighting staged);
 /* Returns the target whose step loads or tests restored content, or NULL. */
 const struct target *decide_restoring(const struct record *r, enum step step);
+/* Returns whether logind is delaying a shutdown, or has scheduled one for about
+ * now. It answers, for example, `b false`, then `(st) "reboot" MICROSECONDS`.
+ */
+bool decide_shutdown_near(const char *answer, int64_t now_ms);
 /* Returns whether a final failure gets another try, because a release that was
  * already waiting then has now changed the machine. */
 bool decide_second_chance(const struct record *failed, uint64_t changed_serial);

@@ -1,6 +1,7 @@
 #include "deploy/root/run.h"
 
 #include "base/typed.h"
+#include "deploy/pure/decide.h"
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
 
@@ -11,7 +12,7 @@
 
 #define OUTPUT_TAIL 300
 #define BOOT_TIMEOUT_MS 120000
-#define SHUTDOWN_NEAR_MS 180000 /* a push waits for 300 s by default */
+#define SHUTDOWN_WAIT_MS (SHUTDOWN_NEAR_MS + 60000) /* logind may delay it */
 #define SHUTDOWN_PAUSE_MS 500
 #define LOGIND_TIMEOUT_MS 10000
 #define HEALTH_PAUSE_MIN_MS 50
@@ -75,8 +76,6 @@ void run_await_boot(void)
 	ask_systemd("--wait");
 }
 
-/* Returns whether logind is delaying a shutdown, or has scheduled one soon. It
- * answers, for example, `b false`, and then `(st) "reboot" MICROSECONDS`. */
 static bool is_shutdown_near(void)
 {
 	char *argv[] = { "busctl",
@@ -88,18 +87,10 @@ static bool is_shutdown_near(void)
 			 "ScheduledShutdown",
 			 NULL };
 	char answer[ERROR_MAX];
-	const char *at;
-	uint64_t due_us;
 
-	if (access("/run/systemd/seats", F_OK) != 0 ||
-	    !run_program(argv, NULL, 0, LOGIND_TIMEOUT_MS, answer))
-		return false;
-	at = strrchr(answer, '"');
-	return strstr(answer, "b true") != NULL ||
-	       (at != NULL && strstr(answer, "\"\"") == NULL &&
-		strstr(answer, "dry-") == NULL && text_skip(&at, "\" ") &&
-		text_number(&at, INT64_MAX, &due_us) &&
-		(int64_t)due_us / 1000 < clock_wall_ms() + SHUTDOWN_NEAR_MS);
+	return access("/run/systemd/seats", F_OK) == 0 &&
+	       run_program(argv, NULL, 0, LOGIND_TIMEOUT_MS, answer) &&
+	       decide_shutdown_near(answer, clock_wall_ms());
 }
 
 /* logind comes first, because it hands a shutdown over to systemd. */
@@ -110,9 +101,16 @@ bool run_expects_shutdown(void)
 
 void run_await_shutdown(void)
 {
+	int64_t deadline_ms = clock_ms() + SHUTDOWN_WAIT_MS;
+
 	while (!ask_systemd(NULL)) {
 		if (!run_expects_shutdown())
 			return;
+		if (clock_ms() >= deadline_ms) {
+			SAY("the shutdown has not begun; continuing without "
+			    "it");
+			return;
+		}
 		poll(NULL, 0, SHUTDOWN_PAUSE_MS);
 	}
 	exit(EXIT_SUCCESS);

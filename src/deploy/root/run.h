@@ -16,7 +16,8 @@ void run_await_boot(void);
 bool run_is_shutting_down(void);
 /* Returns whether a shutdown has begun, or is due within three minutes. */
 bool run_expects_shutdown(void);
-/* Exits once such a shutdown begins. Returns if there is none, or no longer. */
+/* Exits once such a shutdown begins. Returns if there is none, if it is
+ * cancelled, or after four minutes. */
 void run_await_shutdown(void);
 /* Exits during a shutdown, when a failure says nothing about the release. The
  * next start treats that as interrupted. Otherwise it keeps the error. */
