@@ -16,6 +16,7 @@ UNSHARE = ["unshare", "-mn" if os.geteuid() == 0 else "-rmn"]
 OWN = ("etc", "run", "var/log", "var/lib")
 PATH = os.environ["PATH"] + ":/usr/sbin:/sbin"
 POSTRM = Path(__file__).parents[3] / "packaging/debian/postrm"
+POSTINST = POSTRM.with_name("postinst")
 SYSTEMCTL = """#!/bin/sh
 [ "$1" != --quiet ] || shift
 case $1 in
@@ -211,3 +212,22 @@ def test_purge_leaves_the_key_and_says_so(net):
     said = machine.run("sh", "-s", "purge", input=POSTRM.read_bytes())
     assert sorted(os.listdir(machine.files)) == ["join", "key"]
     assert "/etc/seedpeer/key\n" in said and "/etc/seedpeer/join\n" in said
+
+
+def test_an_upgrade_stops_no_service_and_resumes_the_move_out_of_private(net):
+    machine = Machine(net, "m", "10.77.0.1")
+    units = "seedpeer-peer@any.service seedpeer-seed@node1.service"
+    for name, script in (("systemd-sysusers", ""), ("systemctl", f"""case $1 in
+            list-units) printf '%s loaded active\\n' {units} ;;
+            *) echo "$*" >>/run/calls ;; esac""")):
+        (machine.root / "run/bin" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (machine.root / "run/bin" / name).chmod(0o755)
+    for folder in "var/lib", "var/log":
+        (machine.root / folder / "private/seedpeer/kept").mkdir(parents=True)
+    (machine.root / "var/lib/seedpeer").symlink_to("private/seedpeer")  # the other link is gone
+    machine.run("sh", "-s", "configure", "0.1.0", input=POSTINST.read_bytes())
+    assert (machine.root / "run/calls").read_text().splitlines() == [
+        "daemon-reload", f"restart {units}", "--no-block try-restart seedpeer-deploy.service"]
+    for folder in "var/lib", "var/log":
+        assert os.listdir(machine.root / folder / "seedpeer") == ["kept"]
+        assert not os.listdir(machine.root / folder / "private")
