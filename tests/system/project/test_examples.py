@@ -543,7 +543,8 @@ class Operator:
         self.net, self.unread, self.calls = net, recipes("rollouts"), net.directory / "calls"
         config, tools = net.directory / "alpha/config.ini", net.directory / "tools"
         scripts = {name: f'echo {name} "$@" >>{self.calls}' for name in (
-            "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates")}
+            "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates",
+            "systemd-run")}
         scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
                     "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
                     "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}
@@ -614,6 +615,8 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
             ("Changing signers", "../alpha/signers", " ci$"),
             ("From a laptop or CI", "opt/app/app", "1.5")):
         assert re.search(text, ann.follow(heading, path)), heading
+    ann.follow("Upgrading the system", "opt/seedpeer.deb")
+    assert "--unit apt-upgrade" in ann.calls.read_text()
     assert not ann.unread
     assert ann.type("stat -c %a /etc/nginx/conf.d/key.pem; ls -A /etc/sudoers.d") == "600\n"
     assert ann.calls.read_text().count("systemctl restart app\n") == 3
