@@ -137,9 +137,8 @@ set_up_repairs() {
 	install_cutter gamma
 	install_cutter shop17
 	on_all 'systemctl --quiet disable --now ssh'
-	cp "$old" "$WORK/alpha/home/ann/seedpeer.deb"
+	on alpha 'install -o ann seedpeer_*.deb ~ann/seedpeer.deb'
 	follow 'Upgrading Seed and Peer'
-	as_ann 'rm seedpeer.deb'
 	cp "$package" "$WORK/alpha/home/ann/seedpeer.deb"
 }
 
