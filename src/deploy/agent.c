@@ -112,6 +112,8 @@ static int run_responder(int installer, int stop_fd, const struct lifeline *l,
 		over = respond_run(&r, messenger.channel, end.fd);
 		end_child(&messenger, FAREWELL_MS);
 		close(messenger.channel);
+		if (!over)
+			SAY("the messenger has ended; starting another");
 	} while (!over && poll(&end, 1, RESPAWN_MS) == 0);
 	return EXIT_DONE;
 }

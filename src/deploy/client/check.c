@@ -2,10 +2,12 @@
 #include "deploy/client/ask.h"
 #include "io/os/clock.h"
 
+#include <poll.h>
 #include <sys/param.h>
 
 #define PROBLEM_METRIC "seedpeer_deploy_problem"
 #define FINE_METRIC "seedpeer_deploy_fine_machines"
+#define RETRY_MS 250
 #define TIME_MAX_MS (INT64_C(1) << 47) /* still a year of four digits */
 
 struct problem {
@@ -227,6 +229,24 @@ static void list_problems(struct check *c, bool again)
 	}
 }
 
+static bool begin_seeds(const struct fleet *f, seedpeer_task **task)
+{
+	return network_ok(seedpeer_begin(f->peer, SEEDPEER_ASK, "faults seeds",
+					 -1, task));
+}
+
+/* Finishes that task, and repeats it while the daemon restarts. */
+static bool await_seeds(const struct fleet *f, seedpeer_task *task,
+			int64_t deadline_ms, char **json)
+{
+	while (!network_await(task, clock_left(deadline_ms), json)) {
+		if (errno != EAGAIN || clock_ms() >= deadline_ms ||
+		    poll(NULL, 0, RETRY_MS) < 0 || !begin_seeds(f, &task))
+			return false;
+	}
+	return true;
+}
+
 /* Adds the seeds that this machine cannot reach, unless another has reported
  * them. A seed's machine may have no agent, or be off. */
 static void add_seeds(struct check *c, seedpeer_task *task, int64_t deadline_ms)
@@ -240,7 +260,7 @@ static void add_seeds(struct check *c, seedpeer_task *task, int64_t deadline_ms)
 	for (size_t i = 0; i < f->count; i++)
 		if (strcmp(f->machines[i].about.name, f->self) == 0)
 			self = &f->machines[i];
-	if (network_await(task, clock_left(deadline_ms), &json)) {
+	if (await_seeds(f, task, deadline_ms, &json)) {
 		finding_format_faults(json, &lines);
 	} else if (errno != ENOTSUP) {
 		error_set("seeds: not all have answered: %s",
@@ -323,8 +343,7 @@ int command_check(const struct arguments *a)
 	f->ignores_edits = true;
 	if (!network_list(f->peer, KEY_RELEASE ">", &c.before.values) ||
 	    (*a->machines.data == '\0' && *a->tags.data == '\0' &&
-	     !network_ok(seedpeer_begin(f->peer, SEEDPEER_ASK, "faults seeds",
-					-1, &seeds))))
+	     !begin_seeds(f, &seeds)))
 		return EXIT_WITH(EXIT_UNREACHABLE);
 	ask_compose(&c.k, QUESTION_CHECK, 0);
 	for (bool again = false, more = true; more; again = true) {

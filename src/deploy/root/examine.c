@@ -7,53 +7,65 @@
 #include "io/os/clock.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <sys/inotify.h>
 
-/* Has the kernel kill this process at the next event of the descriptor. */
-static bool die_at_event(int fd)
+/* Has the kernel send this process a SIGTERM at the next event of the
+ * descriptor. */
+static bool stop_at_event(int fd)
 {
 	return fcntl(fd, F_SETOWN, getpid()) == 0 &&
-	       fcntl(fd, F_SETSIG, SIGKILL) == 0 &&
+	       fcntl(fd, F_SETSIG, SIGTERM) == 0 &&
 	       fcntl(fd, F_SETFL, O_ASYNC) == 0;
 }
 
 /* The installer replaces a record before each phase, so it cannot change a file
  * unnoticed. */
-static void die_at_next_phase(const char *state)
+static void stop_at_next_phase(const char *state)
 {
 	int fd = inotify_init1(IN_CLOEXEC);
 
-	if (!die_at_event(fd) || inotify_add_watch(fd, state, IN_MOVED_TO) < 0)
+	if (!stop_at_event(fd) || inotify_add_watch(fd, state, IN_MOVED_TO) < 0)
 		SAY("cannot watch %s for installations: %m", state);
 }
 
+/* Exits instead if the examination was interrupted. */
+static void send_answer(const struct examiner *x, enum verdict result,
+			const char *body)
+{
+	if (poll(&(struct pollfd){ x->stop_fd, POLLIN, 0 }, 1, 0) > 0)
+		_exit(EXIT_FAILURE);
+	channel_send_answer(x->socket, result, body);
+}
+
 /* Sends the answer that holds if the target's `health` never ends. */
-static void send_provisional(int socket, const char *target, struct buf *found)
+static void send_provisional(const struct examiner *x, const char *target,
+			     struct buf *found)
 {
 	struct buf all = { 0 };
 
 	buf_str(&all, buf_said(found));
 	finding_format(target, VERDICT_UNHEALTHY,
 		       "health: still running at the end of --wait", &all);
-	channel_send_answer(socket, VERDICT_TIMEOUT, buf_said(&all));
+	send_answer(x, VERDICT_TIMEOUT, buf_said(&all));
 	buf_free(&all);
 }
 
 /* Appends the findings of an installed target. `health` runs only while its
  * signer is trusted, because any member can ask for it. */
-static void examine(int socket, const struct record *r, const char *config,
+static void examine(const struct examiner *x, const struct record *r,
 		    struct buf *found)
 {
 	const struct release *release = &r->installed.release;
 
 	if (install_is_edited(r))
 		finding_format(r->name, VERDICT_EDITED, "", found);
-	if (!trust_verify(release, config, NULL).verified) {
+	if (!trust_verify(release, x->config, NULL).verified) {
 		error_set("signed by %s; %s", r->result.signer, error_text());
 		finding_format(r->name, VERDICT_REVOKED, error_text(), found);
 	} else if (*release->target.steps[STEP_HEALTH] != '\0') {
-		send_provisional(socket, r->name, found);
+		send_provisional(x, r->name, found);
 		if (!run_step(&release->target, STEP_HEALTH))
 			finding_format(r->name, VERDICT_UNHEALTHY, error_text(),
 				       found);
@@ -72,18 +84,18 @@ static void list_installations(const struct records *all, struct buf *found)
 	}
 }
 
-void examine_targets(int socket, const char *config, const char *state,
-		     uint64_t output_max)
+void examine_targets(const struct examiner *x)
 {
 	static struct records all;
 	int64_t start_ms = clock_ms();
 	struct buf found = { 0 };
 	size_t harmless; /* the length of the findings that are no problem */
 
-	die_at_event(socket);
-	die_at_next_phase(state);
-	if (!records_read(&all, state)) {
-		channel_send_answer(socket, VERDICT_UNKNOWN, error_text());
+	run_stop_at(x->stop_fd);
+	stop_at_event(x->socket);
+	stop_at_next_phase(x->state);
+	if (!records_read(&all, x->state)) {
+		send_answer(x, VERDICT_UNKNOWN, error_text());
 		return;
 	}
 	list_installations(&all, &found);
@@ -91,12 +103,12 @@ void examine_targets(int socket, const char *config, const char *state,
 	for (const struct record *r = all.first; r != NULL; r = r->next) {
 		if (r->phase == PHASE_IDLE &&
 		    r->installed.release.content.size > 0)
-			examine(socket, r, config, &found);
-		if (found.len > harmless + output_max ||
+			examine(x, r, &found);
+		if (found.len > harmless + x->output_max ||
 		    (found.len > harmless &&
 		     clock_ms() > start_ms + EXAMINE_LONG_MS))
 			break;
 	}
-	channel_send_answer(socket, VERDICT_OK, buf_said(&found));
+	send_answer(x, VERDICT_OK, buf_said(&found));
 	buf_free(&found);
 }

@@ -8,10 +8,16 @@
 /* An examination with problems begins no further target after this time. */
 #define EXAMINE_LONG_MS 14000
 
+struct examiner {
+	int socket;
+	int stop_fd; /* a signalfd for SIGTERM */
+	const char *config, *state;
+	uint64_t output_max;
+};
+
 /* Sends answers to the socket: a provisional one before each `health`, and then
- * the final one. The process is killed when the other end closes, and when an
- * installation advances, because that could falsify a finding. */
-void examine_targets(int socket, const char *config, const char *state,
-		     uint64_t output_max);
+ * the final one. It ends `health` and exits with 1 when the other end closes,
+ * and when an installation advances, because that could falsify a finding. */
+void examine_targets(const struct examiner *x);
 
 #endif

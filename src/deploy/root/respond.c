@@ -174,9 +174,9 @@ static void start_examination(struct responder *r, const struct job *j)
 	r->examined_ms = clock_ms();
 	if (pid != 0)
 		return;
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	examine_targets(STDIN_FILENO, r->config, r->state,
-			j->question.output_max);
+	prctl(PR_SET_PDEATHSIG, SIGTERM);
+	examine_targets(&(struct examiner){ STDIN_FILENO, r->stop_fd, r->config,
+					    r->state, j->question.output_max });
 	_exit(EXIT_SUCCESS);
 }
 
@@ -193,9 +193,9 @@ static bool read_question(const struct responder *r, struct job *j)
 	return setenv("MACHINE", machine.name, 1) == 0 || FAIL("%m");
 }
 
-static bool is_running(int *worker)
+static bool is_running(int *worker, int *status)
 {
-	if (*worker != 0 && waitpid(*worker, NULL, WNOHANG) != 0)
+	if (*worker != 0 && waitpid(*worker, status, WNOHANG) != 0)
 		*worker = 0;
 	return *worker != 0;
 }
@@ -204,14 +204,15 @@ static bool is_running(int *worker)
  * follows each examination, so that checks cannot keep the machine busy. */
 static bool reap(struct responder *r)
 {
-	bool examined = r->examiner != 0, running = is_running(&r->examiner);
-	int64_t took_ms = clock_ms() - r->examined_ms;
+	int status = -1;
+	bool running = is_running(&r->examiner, &status);
+	int64_t took_ms = status == 0 ? clock_ms() - r->examined_ms : 0;
 
-	if (examined && !running)
+	if (status != -1)
 		r->rested_ms = clock_ms() +
 			       MIN(MAX(REST_MS, took_ms), EXAMINE_LONG_MS);
 	for (size_t i = 0; i < TICKETS; i++)
-		running |= is_running(&r->tickets[i].worker);
+		running |= is_running(&r->tickets[i].worker, NULL);
 	return running;
 }
 

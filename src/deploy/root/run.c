@@ -18,6 +18,13 @@
 #define HEALTH_PAUSE_MIN_MS 50
 #define HEALTH_PAUSE_MAX_MS 1000
 
+static int stop_fd = -1;
+
+void run_stop_at(int fd)
+{
+	stop_fd = fd;
+}
+
 bool run_has_services(const char *config)
 {
 	return strcmp(config, SYSTEM_CONFIG) == 0 &&
@@ -32,7 +39,7 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 			     input,
 			     input_bytes,
 			     .timeout_ms = timeout_ms,
-			     .stop_fd = -1,
+			     .stop_fd = stop_fd,
 			     .dies_with_us = true,
 			     .keeps_children = true,
 			     .tail_max = OUTPUT_TAIL };

@@ -14,6 +14,8 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 /* Waits up to two minutes until systemd has completed the boot. */
 void run_await_boot(void);
 bool run_is_shutting_down(void);
+/* Makes each later program end as at its timeout, once fd is readable. */
+void run_stop_at(int fd);
 /* Returns whether a shutdown has begun, or is due within three minutes. */
 bool run_expects_shutdown(void);
 /* Exits once such a shutdown begins. Returns if there is none, if it is

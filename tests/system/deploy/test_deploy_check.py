@@ -85,11 +85,12 @@ def test_checks_that_wait_share_the_next_examination_after_a_rest(net):
 
 def test_a_health_that_hangs_names_its_target_whatever_its_timeout(net):
     fleet, hang = Solo(net), net.directory / "hang"
-    fleet.applies(fleet.target("app", health=f"[ ! -e {hang} ] || sleep 999", timeout=999), "1")
+    fleet.applies(fleet.target("app", timeout=999, health=(
+        f"trap '{fleet.note('ended')}' TERM; [ ! -e {hang} ] || sleep 999")), "1")
     hang.touch()
     wait_until(lambda: problems(fleet, "--wait", 4) == ["a app unhealthy"], 60)
     hang.unlink()
-    assert problems(fleet) == []
+    assert problems(fleet) == [] and "ended" in fleet.notes()
 
 
 def test_questions_are_answered_while_a_reload_hangs_and_the_daemon_restarts(net):

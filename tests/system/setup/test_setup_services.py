@@ -218,7 +218,8 @@ def test_an_upgrade_stops_no_service_and_resumes_the_move_out_of_private(net):
     machine = Machine(net, "m", "10.77.0.1")
     units = "seedpeer-peer@any.service seedpeer-seed@node1.service"
     for name, script in (("systemd-sysusers", ""), ("systemctl", f"""case $1 in
-            list-units) printf '%s loaded active\\n' {units} ;;
+            list-units) echo "$*" | grep -q 'state=active,.*failed' &&
+                printf '%s loaded active\\n' {units} ;;
             *) echo "$*" >>/run/calls ;; esac""")):
         (machine.root / "run/bin" / name).write_text(f"#!/bin/sh\n{script}\n")
         (machine.root / "run/bin" / name).chmod(0o755)

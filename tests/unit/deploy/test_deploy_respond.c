@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -75,11 +76,29 @@ bool install_is_edited(const struct record *r)
 	return r->result.edited;
 }
 
+static int step_stop_fd = -1;
+
+void run_stop_at(int fd)
+{
+	step_stop_fd = fd;
+}
+
+/* Returns a signalfd, as the agent has one. */
+static int catch_sigterm(void)
+{
+	sigset_t stop;
+
+	sigemptyset(&stop);
+	sigaddset(&stop, SIGTERM);
+	sigprocmask(SIG_BLOCK, &stop, NULL);
+	return signalfd(-1, &stop, 0);
+}
+
 /* A step that exists hangs, or fails with its command as the error. */
 bool run_step(const struct target *t, enum step step)
 {
 	if (strcmp(t->steps[step], "hangs") == 0)
-		poll(NULL, 0, 60000);
+		poll(&(struct pollfd){ step_stop_fd, POLLIN, 0 }, 1, 60000);
 	return *t->steps[step] == '\0' || FAIL("%s", t->steps[step]);
 }
 
@@ -125,7 +144,7 @@ TEST(a_check_examines_every_installed_target)
 		  .installed.release.content.size = 1,
 		  .result.edited = true },
 	};
-	struct responder r = { .state = "/proc", .stop_fd = -1 };
+	struct responder r = { .state = "/proc", .stop_fd = catch_sigterm() };
 	struct packet provisional, final;
 	int fd;
 
@@ -153,13 +172,14 @@ static struct record hung = { .name = "app",
 
 TEST(a_withdrawn_examination_ends_and_is_followed_by_a_rest)
 {
-	struct responder r = { .state = "/proc", .stop_fd = -1 };
+	struct responder r = { .state = "/proc", .stop_fd = catch_sigterm() };
 	siginfo_t end = { 0 };
 
 	records = &hung;
 	assert_string_not_equal(ask(&r, CHECK).text, "");
+	now_ms += 60000;
 	waitid(P_PID, (id_t)r.examiner, &end, WEXITED | WNOWAIT);
-	assert_int_equal(end.si_status, SIGKILL);
+	assert_int_equal(end.si_status, EXIT_FAILURE);
 	assert_string_equal(ask(&r, CHECK).text, "");
 	now_ms += 2999;
 	assert_string_equal(ask(&r, CHECK).text, "");
@@ -171,7 +191,8 @@ TEST(a_withdrawn_examination_ends_and_is_followed_by_a_rest)
 TEST(a_replaced_record_ends_the_examination)
 {
 	char folder[] = "/tmp/seedpeer-XXXXXX", from[64], to[64];
-	struct responder r = { .state = mkdtemp(folder), .stop_fd = -1 };
+	struct responder r = { .state = mkdtemp(folder),
+			       .stop_fd = catch_sigterm() };
 	int fd, status = 0;
 
 	FORMAT(from, "%s/new", folder);
@@ -184,7 +205,7 @@ TEST(a_replaced_record_ends_the_examination)
 	assert_string_equal(receive(fd).text, "");
 	close(fd);
 	assert_int_equal(waitpid(r.examiner, &status, 0), r.examiner);
-	assert_int_equal(status, SIGKILL);
+	assert_int_equal(WEXITSTATUS(status), EXIT_FAILURE);
 	rmdir(to);
 	rmdir(folder);
 }
