@@ -311,11 +311,15 @@ enum err lookup_doubt(const char *host)
 }
 
 bool lookup_has_moved(const char *host, const struct addr *from,
-		      struct waker *w, int64_t deadline_ms)
+		      struct waker *w, int64_t deadline_ms,
+		      const _Atomic bool *dispensable)
 {
 	struct name x = await(host, w, 0, 0);
 
-	if (x.error == ERR_OK && addresses_have(&x.last, from))
+	if (x.error == ERR_OK && addresses_have(&x.last, from)) {
 		x = await(host, w, doubt_ms(), deadline_ms);
+		if (!*dispensable)
+			x = await(host, w, LOOKUP_SLOW_MS, deadline_ms);
+	}
 	return x.last.n > 0 && !addresses_have(&x.last, from);
 }

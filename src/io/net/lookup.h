@@ -44,9 +44,11 @@ enum err lookup_result(const char *host);
  * calls this as it ends, or it would never learn from a slow name server. */
 void lookup_hand_over(const char *host);
 /* Returns whether the name no longer has an address that has just failed. It
- * awaits a running look-up, unless the one before it has failed. */
+ * awaits a running look-up, unless the one before it has failed; less long if
+ * the seed has become `dispensable` by then. */
 bool lookup_has_moved(const char *host, const struct addr *from,
-		      struct waker *w, int64_t deadline_ms);
+		      struct waker *w, int64_t deadline_ms,
+		      const _Atomic bool *dispensable);
 /* Reads the remembered addresses now, as before giving up privileges. */
 void lookup_recall(const char *host);
 

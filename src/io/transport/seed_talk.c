@@ -50,6 +50,7 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 		   struct waker *w, int64_t timeout_ms, struct message *reply,
 		   struct addr *who)
 {
+	static _Atomic bool any_has_answered;
 	int64_t deadline_ms = clock_ms() + timeout_ms;
 	enum err e;
 
@@ -57,8 +58,11 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 	e = ask(seed, as, m, want, w, timeout_ms, reply, who);
 	/* A slow name server may be about to say where the seed has gone. */
 	if (e != ERR_OK && e != ERR_STOPPED && !addr_is_none(who) &&
-	    lookup_has_moved(seed->host, who, w, deadline_ms))
+	    lookup_has_moved(seed->host, who, w, deadline_ms,
+			     &any_has_answered))
 		e = ask(seed, as, m, want, w, timeout_ms, reply, who);
+	if (e == ERR_OK)
+		any_has_answered = true;
 	return e;
 }
 

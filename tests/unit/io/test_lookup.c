@@ -121,6 +121,25 @@ TEST(the_last_address_serves_after_a_failure_and_a_new_one_at_once)
 	assert_file("a", HEAD "127.0.0.2\n127.0.0.3\n");
 }
 
+static const _Atomic bool yes = true, no;
+
+TEST(the_only_seed_gets_all_the_time_to_turn_out_moved)
+{
+	const struct addr old = { { 127, 0, 0, 1 }, .family = ADDR_V4 };
+	int64_t began_ms = clock_ms();
+
+	put("only", HEAD "127.0.0.1\n");
+	silent = getpid();
+	lookup_limit(300);
+	assert_int_equal(find("only", 0), 1);
+	assert_false(lookup_has_moved("only", &old, NULL, INT64_MAX, &no));
+	assert_true(clock_ms() - began_ms >= 300);
+	lookup_limit(INT32_MAX);
+	answer = "1";
+	silent = 0;
+	EVENTUALLY(lookup_doubt("only") == ERR_OK);
+}
+
 TEST(a_silent_server_gets_one_question_and_its_late_answer_counts)
 {
 	const struct addr old = { { 127, 0, 0, 1 }, .family = ADDR_V4 };
@@ -131,13 +150,13 @@ TEST(a_silent_server_gets_one_question_and_its_late_answer_counts)
 	for (int i = 0; i < 100; i++)
 		assert_int_equal(find("b", LOOKUP_QUICK_MS), 1);
 	assert_int_equal(lookup_doubt("b"), ERR_TIMEOUT);
-	assert_false(lookup_has_moved("b", &old, NULL, clock_ms() + 20));
+	assert_false(lookup_has_moved("b", &old, NULL, clock_ms() + 20, &yes));
 	EVENTUALLY(questions > 0);
 	assert_int_equal(questions, 1);
 	answer = "2";
 	silent = 0;
 	EVENTUALLY(lookup_doubt("b") == ERR_OK);
-	assert_true(lookup_has_moved("b", &old, NULL, 0));
+	assert_true(lookup_has_moved("b", &old, NULL, 0, &yes));
 	assert_file("b", HEAD "127.0.0.2\n");
 }
 
