@@ -112,7 +112,8 @@ class Rehearsal:
         host, hold = self.hosts["b"], self.fleet.work / "hold"
         hold.write_text("")
         target = self.fleet.target(
-            "app", timeout=3600, reload=f"echo held >>{hold}; while [ -s {hold} ]; do sleep 0.1; done")
+            "app", timeout=3600,
+            reload=f"echo held >>{hold}; while [ -s {hold} ]; do sleep 0.1; done")
         argv = self.fleet.first.argv("push", target, self.fleet.source(str(len(self.runs))),
                                      "--machine", host.name, "--sign", self.fleet.key)
         self.push = self.fleet.net.start(argv, "push", expect=None)
