@@ -73,6 +73,9 @@ end_a_hung_reload() {
 	run 'kill $(cat /run/hung)' --machine shop17 --wait 10
 	wait $pusher
 	as_ann 'grep "shop17 *failed .*reload: signal 15; restored" hung.said'
+	fails_with '^shop17 *failed *hung ' as_ann 'seedpeer-deploy check'
+	as_ann 'echo "path = /opt/hung" >hung.target'
+	push hung.target keys.pub --machine shop17
 }
 
 # offer_package SUFFIX COMMAND: on shop18, /opt/apt becomes a repository with a later version,
