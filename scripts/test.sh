@@ -8,7 +8,7 @@
 #   --full   every test that is not a soak test, on an optimized build: all process
 #            tests, also with each release, the linters, the page in a browser, the
 #            address and undefined-behavior sanitizers of gcc and the thread
-#            sanitizer of clang; about 35 minutes. If the user is root, most
+#            sanitizer of clang; about 28 minutes. If the user is root, most
 #            process tests run as the user nobody; if CI is set too, a skipped
 #            test fails.
 #
