@@ -143,6 +143,9 @@ build() {
 			how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
 		;;
 	esac
+	# Without these details for its diagnostics, gcc is 8% faster.
+	[ "$name" = gcc ] || [[ $(LC_ALL=C "$cc" -v 2>&1) != *'gcc version'* ]] ||
+		flags+=' -fno-canonical-system-headers -ftrack-macro-expansion=0'
 	# It links the many test programs in half the time.
 	! command -v ld.gold >/dev/null || how+=(UNIT_LDFLAGS=-fuse-ld=gold)
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
