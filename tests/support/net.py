@@ -256,7 +256,11 @@ class Process:
         if self.popen.poll() is None:
             os.kill(self.pid, number)
             if number == signal.SIGSTOP:
-                wait_until(self.frozen, what=f"{self.name} has stopped")
+                # A tool that pauses processes may be about to resume this one. A second
+                # SIGSTOP stays pending, which tells it not to.
+                wait_until(lambda: self.popen.send_signal(number) or self.frozen(),
+                           what=f"{self.name} has stopped")
+                self.popen.send_signal(number)
 
     def frozen(self):
         """After SIGSTOP the other threads run on until the one that got it is scheduled."""
