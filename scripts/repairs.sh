@@ -54,7 +54,7 @@ cut_each_step() {
 
 # upgrade_while_locked: on shop18, dpkg is locked for ten seconds.
 upgrade_while_locked() {
-	run 'systemd-run sh -c "sleep 10 | dpkg --set-selections"
+	run 'systemd-run sh -c "until sleep 10 | dpkg --set-selections; do :; done"
 		while dpkg --configure -a; do sleep 0.1; done' --machine shop18
 	push upgrade.target seedpeer.deb --machine shop18
 	follow 'Upgrading Seed and Peer'
