@@ -13,6 +13,7 @@ from deploy_operator import finish, signal_family
 from deploy_reboots import Systemd
 from deploy_solo import Solo, public
 from exclusion import Site
+from lanes import turn  # noqa: F401
 from machine_helpers import needs_root
 from net import Terminal, holds, wait_until
 
