@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 import pytest
+from deploy_operator import children
 from deploy_solo import Release, Solo, entry, folder, public, snapshot
 from machine_helpers import NOBODY, needs_root
 from net import SLOW, Net, wait_until
@@ -266,7 +267,7 @@ def open_net():
 
 
 @needs_root
-def test_the_courier_keeps_nothing_of_root(open_net):
+def test_courier_and_messenger_keep_nothing_of_root(open_net):
     run = folder(open_net.directory / "run")
     os.chown(run, 0, NOBODY)
     run.chmod(0o2750)
@@ -276,14 +277,17 @@ def test_the_courier_keeps_nothing_of_root(open_net):
     solo.restart_agent("--user", "nobody", prefix=[
         "setpriv", "--groups=0", "sh", "-c", 'exec "$@" <$0 3<$0 9<$0', solo.key])
     solo.applies(solo.target("app", check=solo.note("$(id -u)")), "1")
-    pid = solo.first.agent.pid
-    _keeper, courier = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    assert solo.notes() == "0" and os.getsid(int(courier)) == int(courier)
-    for field in "Uid", "Gid", "Groups":
-        assert set(process_status(courier, field)) == {str(NOBODY)}
-    assert str(solo.key) not in map(os.path.realpath, Path(f"/proc/{courier}/fd").iterdir())
-    assert process_status(courier, "NoNewPrivs") == ["1"]
+    solo.run("true").expect("0 ok")
+    _keeper, courier, responder = children(solo.first.agent.pid)
+    unprivileged = courier, children(responder)[0]
+    assert solo.notes() == "0"
+    for pid in unprivileged:
+        assert os.getsid(pid) == pid and process_status(pid, "NoNewPrivs") == ["1"]
+        for field in "Uid", "Gid", "Groups":
+            assert set(process_status(pid, field)) == {str(NOBODY)}
+        assert str(solo.key) not in map(os.path.realpath, Path(f"/proc/{pid}/fd").iterdir())
     solo.first.agent.kill()
-    wait_until(lambda: not os.path.exists(f"/proc/{courier}/exe"), what="the courier ends too")
+    wait_until(lambda: not any(os.path.exists(f"/proc/{pid}/exe") for pid in unprivileged),
+               what="they end too")
     done = solo.first.deploy("agent", "--state", "agent", "--user", "no-such")
     assert done.returncode == 1 and b"unknown user" in done.stderr

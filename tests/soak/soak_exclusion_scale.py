@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 from collections import Counter
+from deploy_operator import children
 from pathlib import Path
 
 import hosts
@@ -295,14 +296,17 @@ def use_names(machine, seeds):
 
 @contextlib.contextmanager
 def only_polling(machine):
-    """Stops the daemon, and freezes the agent's client, which would join in its place."""
-    _, client = proc_file(machine.agent.pid, f"task/{machine.agent.pid}/children").split()
-    os.kill(int(client), signal.SIGSTOP)
+    """Stops the daemon, and freezes the agent's clients, which would join in its place."""
+    _, courier, responder = children(machine.agent.pid)
+    clients = [courier, *children(responder)]
+    for client in clients:
+        os.kill(client, signal.SIGSTOP)
     try:
         machine.down()
         yield
     finally:
-        os.kill(int(client), signal.SIGCONT)
+        for client in clients:
+            os.kill(client, signal.SIGCONT)
 
 
 def bytes_of_a_poll(machines, seconds=30):

@@ -159,7 +159,9 @@ def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net, late_disk):
     env = {"PATH": f"{fleet.work}:{os.environ['PATH']}"}
     host.start_agent(wait=False, env=env | {"DOWN": "1"})
     assert host.agent.wait(60) == 0
-    assert log.read_text() == "is-system-running --wait\nreload\nis-system-running\n"
+    # The installer asks about the shutdown, and then the responder, which ends after it.
+    expected = "is-system-running --wait\nreload\n" + "is-system-running\n" * 2
+    wait_until(lambda: log.read_text() == expected)
     # During the next boot, the files appear late, or another program creates the path.
     for name in ["app", ".seedpeer-app"] * late_disk:
         (fleet.root / name).rename(fleet.work / name)
