@@ -68,7 +68,9 @@ TEST(a_script_runs_as_its_first_line_says)
 		{ "#!/bin/bash\nwc -l <$0\necho ${BASH_SOURCE/$0/same}",
 		  "2\nsame\n", 0 },
 		{ "#!/bin/bash\nstat -c %a $0 ${0%/*}", "755\n755\n", 0 },
-		{ "#!/bin/sh -u\nls /proc/$$/fd | grep '^[3-9]'", "", 1 },
+		{ "#!/bin/sh -u\ncd /proc/$$/fd; for f in 3 4 5 6 7 8 9; do "
+		  "[ ! -L $f ] || echo $f; done",
+		  "", 0 },
 		{ "#!/bin/bash\ngrep -c needle /proc/$PPID/cmdline", "0\n", 1 },
 		{ "#!/bin/bash\nkill -KILL $$", NULL, 137 },
 		{ "#!/missing\ntrue", NULL, 127 },
