@@ -437,3 +437,30 @@ void buf_shell_word(struct buf *b, const char *word)
 			buf_char(b, *word);
 	buf_str(b, plain ? "" : "'");
 }
+
+void buf_escape_non_ascii(struct buf *b)
+{
+	const unsigned char *p = (const unsigned char *)b->data;
+	struct buf out = { .failed = b->failed };
+	size_t copied = 0;
+
+	for (size_t i = 0; i < b->len; i++) {
+		size_t n = p[i] < 0x80 ? 0 : utf8_sequence(p + i, b->len - i);
+		unsigned code = p[i] & (0x7fU >> n);
+
+		if (n == 0)
+			continue;
+		buf_add(&out, p + copied, i - copied);
+		for (copied = i + n; i + 1 < copied; i++)
+			code = code << 6 | (p[i + 1] & 0x3fU);
+		if (code > 0xffff) /* a surrogate pair */
+			buf_fmt(&out, "\\u%04x", 0xd7c0 + (code >> 10));
+		buf_fmt(&out, "\\u%04x",
+			code > 0xffff ? 0xdc00 + (code & 0x3ff) : code);
+	}
+	if (copied == 0)
+		return;
+	buf_add(&out, p + copied, b->len - copied);
+	buf_free(b);
+	*b = out;
+}

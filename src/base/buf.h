@@ -36,6 +36,8 @@ const char *buf_said(struct buf *b);
  * escapes C1 controls, U+2028 and U+2029. The bytes must be valid UTF-8. */
 void buf_json(struct buf *b, const void *bytes, size_t n);
 void buf_json_after(struct buf *b, const char *prefix, const char *text);
+/* Rewrites JSON text so that it has only ASCII. It must be valid UTF-8. */
+void buf_escape_non_ascii(struct buf *b);
 /* Any bytes made harmless for a terminal or a log: printable UTF-8 as it is,
  * control characters, C1 controls and bytes that are not UTF-8 as \n or \x1b.
  */

@@ -240,3 +240,28 @@ const char *topic_key_fault(const char *key, size_t n)
 	return "a key is up to 255 bytes of words with dots between them; a "
 	       "word has ASCII letters, digits and - _ : / @ + =";
 }
+
+static bool has_pattern(const char *filter, const char *pattern, size_t n)
+{
+	for (size_t size; *filter != '\0'; filter += size + (size == 0)) {
+		size = strcspn(filter, " ");
+		if (size == n && memcmp(filter, pattern, n) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool has_patterns(const char *filter, const char *patterns)
+{
+	for (size_t n; *patterns != '\0'; patterns += n + (n == 0)) {
+		n = strcspn(patterns, " ");
+		if (n > 0 && !has_pattern(filter, patterns, n))
+			return false;
+	}
+	return true;
+}
+
+bool topic_filters_equal(const char *a, const char *b)
+{
+	return has_patterns(a, b) && has_patterns(b, a);
+}

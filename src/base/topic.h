@@ -23,6 +23,8 @@ const char *topic_key_filter_fault(const char *filter);
 const char *topic_key_filter_add(char filter[TOPIC_FILTER_MAX],
 				 const char *pattern);
 
+/* Returns whether they have the same patterns, in any order. */
+bool topic_filters_equal(const char *a, const char *b);
 /* A warning for a valid filter that looks like a mistake, or NULL. */
 const char *topic_filter_warning(const char *filter);
 

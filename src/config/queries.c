@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define SOCKET_PREFIX "unix:"
+
 bool config_is_queries(const char *section)
 {
 	return ascii_casecmp(section, "queries") == 0;
@@ -18,6 +20,15 @@ const struct config_query *config_query_find(const struct config *c,
 		if (ascii_casecmp(c->queries[i].name, name) == 0)
 			return &c->queries[i];
 	return NULL;
+}
+
+const char *config_query_socket(const struct command *command)
+{
+	const char *word = command->argv[0];
+
+	return strstr(word, SOCKET_PREFIX "/") == word
+		       ? word + strlen(SOCKET_PREFIX)
+		       : NULL;
 }
 
 /* Returns the reason for a refusal, or NULL. */

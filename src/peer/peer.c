@@ -2,6 +2,8 @@
 
 #include "engine/gateway/http/api.h"
 #include "engine/gateway/local.h"
+#include "engine/gateway/rpc.h"
+#include "engine/gateway/senders.h"
 #include "engine/hooks/hooks.h"
 #include "io/admin/control.h"
 #include "io/admin/http.h"
@@ -199,7 +201,8 @@ static void start_control(struct peer *p)
 		.commands = console_commands,
 		.relay = delegation_serve,
 		.ctx = p,
-		.patience_ms = CONTROL_PATIENCE_MS
+		.patience_ms = CONTROL_PATIENCE_MS,
+		.more_clients = p->profile.daemon ? 2 * RPC_CALLS_MAX : 0
 	};
 
 	if (!p->profile.has_log)
@@ -386,6 +389,8 @@ static enum err start_parts(struct peer *p, struct buf *why)
 		e = open_log(me, why);
 	if (e == ERR_OK && p->run.start.journaled)
 		e = journal_open(me, why);
+	if (me->journal != NULL)
+		senders_recover(me);
 	if (e == ERR_OK && p->run.start.values)
 		e = values_open(me, p->run.start.journaled, used, why);
 	if (e == ERR_OK && p->run.start.values)

@@ -3,12 +3,16 @@
 #include "engine/hooks/hooks_impl.h"
 #include "io/os/complain.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 struct check {
 	struct launcher launcher;
 	const char *skipped;
 	struct buf *lines;
+	bool is_daemon; /* this process, so its own rights count */
 };
 
 static bool is_below(const char *path, const char *directory)
@@ -17,15 +21,33 @@ static bool is_below(const char *path, const char *directory)
 	       path[strlen(directory)] == '/';
 }
 
+/* A missing socket is no fault, because its program may start later. */
+static void check_socket(const struct check *k, const char *key,
+			 const char *path)
+{
+	const char *fault = NULL;
+
+	if (strlen(path) >= sizeof(struct sockaddr_un){ 0 }.sun_path)
+		fault = "a socket's path has at most 107 bytes";
+	else if (k->is_daemon && access(path, W_OK) != 0 && errno == EACCES)
+		fault = "the daemon's user may not open it";
+	if (fault != NULL)
+		buf_fmt(k->lines, "[queries] %s cannot use %s: %s\n", key, path,
+			fault);
+}
+
 static void check_command(const struct check *k, const char *section,
 			  const char *key, const char *text)
 {
 	struct command command;
 	struct buf why = { 0 };
 
-	if (command_split(text, &command) == ERR_OK &&
-	    !is_below(command.argv[0], k->skipped) &&
-	    !program_can_start(command.argv[0], &k->launcher, &why))
+	if (command_split(text, &command) != ERR_OK)
+		return;
+	if (strcmp(section, "queries") == 0 && config_query_socket(&command) != NULL)
+		check_socket(k, key, config_query_socket(&command));
+	else if (!is_below(command.argv[0], k->skipped) &&
+		 !program_can_start(command.argv[0], &k->launcher, &why))
 		buf_fmt(k->lines, "[%s] %s cannot start: %s\n", section, key,
 			buf_said(&why));
 	buf_free(&why);
@@ -46,13 +68,13 @@ static void check_all(const struct check *k, const struct config *c,
 void commands_check(const struct config *c, const struct launcher *l,
 		    const char *skipped, struct buf *lines)
 {
-	check_all(&(struct check){ *l, skipped, lines }, c, true);
+	check_all(&(struct check){ *l, skipped, lines, false }, c, true);
 }
 
 void commands_check_own(const struct member *me, struct buf *lines)
 {
-	check_all(&(struct check){ launcher_self(), NULL, lines }, me->config,
-		  me->is_daemon);
+	check_all(&(struct check){ launcher_self(), NULL, lines, true },
+		  me->config, me->is_daemon);
 }
 
 void commands_warn(const struct member *me, bool at_start)

@@ -60,6 +60,8 @@ enum err MUST_CHECK db_append(struct db *d, const struct saved_batch *b);
 enum err MUST_CHECK db_apply(struct db *d, const struct store_changes *c);
 /* Makes all transactions survive a power loss. */
 enum err MUST_CHECK db_sync(struct db *d);
+/* Does the same on any thread, while another one uses the file. */
+bool db_sync_beside(const struct db *d);
 /* Transactions before this time are synced. */
 int64_t db_synced_ms(const struct db *d);
 /* Notes whether the wall clock was set. If a seed has `accepted` the current

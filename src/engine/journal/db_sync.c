@@ -6,6 +6,7 @@
 #include "io/os/files.h"
 #include "io/os/thread.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -98,6 +99,22 @@ enum err db_sync(struct db *d)
 	if (!d->job.failed && db_watch_files(d) != ERR_OK)
 		return ERR_SYSTEM;
 	return db_result(d, record_job(d));
+}
+
+static bool sync_file(const char *path, bool optional)
+{
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+	bool good = fd >= 0 ? fdatasync(fd) == 0 : optional && errno == ENOENT;
+
+	files_close(fd);
+	return good;
+}
+
+/* SQLite itself syncs what a checkpoint moves from the log to the database. */
+bool db_sync_beside(const struct db *d)
+{
+	return sync_file(db_name(d->path, DB_BLOCKS).s, true) &&
+	       sync_file(db_name(d->path, DB_LOG).s, false);
 }
 
 bool db_sync_to_close(struct db *d)

@@ -177,8 +177,8 @@ static bool serve_one(struct visitor *v, const struct message *m)
 		return answer_look(v, &m->look) == ERR_OK;
 	case MSG_QUERY:
 		if (server_stand(v->conn, CONN_BUSY))
-			query_serve(v->me, &v->talk, &v->conn->remote,
-				    &m->query, v->invited_ms);
+			query_serve(v->me, &v->talk, v->conn, &m->query,
+				    v->invited_ms);
 		return false;
 	case MSG_GET_FILE:
 		if (serves_files(v) &&

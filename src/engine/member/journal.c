@@ -470,6 +470,17 @@ void journal_hurry_stream(struct journal *j, uint64_t place)
 	mutex_unlock(&j->mu);
 }
 
+bool journal_sync_here(struct member *me, uint64_t seq)
+{
+	struct journal_state before = journal_state(me->journal);
+
+	if (before.id == 0 || before.committed < seq)
+		return false;
+	return (seq != 0 && before.synced >= seq) ||
+	       (db_sync_beside(me->journal->db) &&
+		journal_state(me->journal).failures == before.failures);
+}
+
 /* --- start and stop --- */
 
 static void journal_free(struct journal *j)

@@ -46,5 +46,8 @@ void journal_retract(struct journal *j, uint64_t seq);
 void journal_hurry(struct journal *j, uint64_t commit, uint64_t sync);
 /* The same for all messages up to that place of the stream. */
 void journal_hurry_stream(struct journal *j, uint64_t place);
+/* Syncs all commits on the calling thread, so that others can go on committing.
+ * Returns whether the own messages up to that seq now survive a power loss. */
+bool journal_sync_here(struct member *me, uint64_t seq);
 
 #endif

@@ -9,7 +9,7 @@
 
 /* Runs the program and sends the Answer, in the connection's thread.
  * invited_ms: the time of the Liveliness Reply, or 0. */
-void query_serve(struct member *me, struct talk *t, const struct addr *from,
+void query_serve(struct member *me, struct talk *t, struct conn *conn,
 		 const struct msg_query *q, int64_t invited_ms);
 
 /* Converts to and from the data of a Query or an Answer; *out is empty before.

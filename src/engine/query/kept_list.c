@@ -60,6 +60,20 @@ bool kept_list_get(bool all, struct snapshot *out)
 	return found;
 }
 
+bool kept_list_has_one(const char *name, int64_t since_ms)
+{
+	size_t found = 0;
+
+	mutex_lock(&mu);
+	if (kept_ms[false] > since_ms && kept[false].doubt == NULL)
+		for (size_t i = 0; i < kept[false].count; i++)
+			found += about_compare_names(
+					 kept[false].members[i].about, name) ==
+				 0;
+	mutex_unlock(&mu);
+	return found == 1;
+}
+
 void kept_list_departed(struct buf *records)
 {
 	mutex_lock(&mu);

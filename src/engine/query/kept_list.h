@@ -9,6 +9,9 @@
 void kept_list_put(bool all, const struct snapshot *list, int64_t begun_ms);
 /* Copies the kept census. Returns false if there is none. */
 bool kept_list_get(bool all, struct snapshot *out);
+/* Returns whether the census without --all began after that time, is beyond
+ * doubt, and has exactly one member with that name. */
+bool kept_list_has_one(const char *name, int64_t since_ms);
 /* Appends the records of the last members that have left the lists. */
 void kept_list_departed(struct buf *records);
 

@@ -7,7 +7,6 @@
 #include "engine/roster/census.h"
 #include "wire/machine.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -112,6 +111,8 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	result->closed &= !t->machine && !request_wants_receipts(q);
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
+	r->findings->unasked += result->outcome == OUTCOME_UNREACHABLE ||
+				result->outcome == OUTCOME_RESTARTED;
 	tally_add(&r->tally, q, result->outcome);
 	if (result->replaced.count > r->findings->replaced.count)
 		r->findings->replaced = result->replaced;
@@ -273,6 +274,11 @@ static void show_progress(const struct round *r, struct buf *lines)
 				     text);
 }
 
+static bool has_passed(void *time_ms)
+{
+	return clock_ms() >= *(const int64_t *)time_ms;
+}
+
 static void collect(struct round *r, struct buf *lines)
 {
 	const struct round_options *o = r->options;
@@ -281,7 +287,8 @@ static void collect(struct round *r, struct buf *lines)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
 	for (size_t shown = SIZE_MAX; r->done < r->total; shown = r->done) {
-		(void)poll(NULL, 0, r->caller.request->lists ? 1 : POLL_MS);
+		(void)pool_wait(r->pool, has_passed,
+				&(int64_t){ clock_ms() + POLL_MS });
 		if (o->snapshot.cancelled != NULL &&
 		    o->snapshot.cancelled(o->snapshot.ctx))
 			pool_stop(r->pool);
@@ -358,7 +365,7 @@ static enum err take_list(struct round *r, struct request *q)
 	}
 	if (later)
 		kept_list_departed(&r->departed);
-	else
+	else if (!q->for_program)
 		q->deadline_ms += clock_sooner(r->list_ms, ROUND_LIST_MS);
 	return e != ERR_OK && later && kept_list_get(q->all, &r->list) ? ERR_OK
 								       : e;

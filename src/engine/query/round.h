@@ -14,6 +14,7 @@
 struct round_findings {
 	const char *doubt;        /* of the list of all members; or NULL */
 	size_t absent;
+	size_t unasked;           /* listed runs that were not found */
 	struct buf absent_names;  /* the owner frees it */
 	struct replaced replaced; /* on the member that has the most */
 };

@@ -130,7 +130,7 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 					     strlen(CONTROL_RELAY)) == 0)
 		status =
 			c->relay(c->ctx, q.command.data + strlen(CONTROL_RELAY),
-				 user_is_owner(k->fd) ? k->fd : -1, text);
+				 k->fd, text);
 	else
 		status = prompt_run_request(
 			c->commands, c->ctx,
@@ -168,7 +168,7 @@ static bool answer(struct client *k, size_t n, struct waker *w)
 	if (text.failed) {
 		status = EXIT_FAILED;
 		buf_reset(&text);
-		buf_str(&text, "out of memory\n");
+		buf_str(&text, CONTROL_NO_MEMORY);
 	}
 	if (k->in.data[0] == '{')
 		buf_fmt(&out, "{\"status\":%d,\"bytes\":%zu}\n",
@@ -266,10 +266,10 @@ static void *run(void *arg)
 	return NULL;
 }
 
-static enum err start_threads(struct control *c, struct buf *why)
+static enum err start_threads(struct control *c, size_t clients,
+			      struct buf *why)
 {
-	enum err e =
-		pool_start(&c->pool, "control", CONTROL_CLIENTS_MAX, BACKLOG);
+	enum err e = pool_start(&c->pool, "control", clients, BACKLOG);
 
 	if (e == ERR_OK)
 		e = waker_watch(&c->waker, c->socket.fd);
@@ -301,7 +301,8 @@ enum err control_start(struct control **out,
 	e = unix_socket_listen(&c->socket, config->directory, config->program,
 			       config->name, CLIENTS_AUTO, why);
 	if (e == ERR_OK)
-		e = start_threads(c, why);
+		e = start_threads(c, CONTROL_CLIENTS_MAX + config->more_clients,
+				  why);
 	if (e == ERR_OK)
 		*out = c;
 	else

@@ -9,13 +9,26 @@
 #define BURST_MS 100 /* between an answer and the next POST */
 #define PROBE_MS 5000
 
+/* Python's requests reads a stream without a charset as Latin-1, but other
+ * clients compare its type exactly. So only a client that accepts any type is
+ * told the charset. The others get ASCII, which needs none. */
+static bool names_charset(const struct http_exchange *x)
+{
+	const char *accept = mhd.lookup_connection_value(
+		x->connection, MHD_HEADER_KIND, "Accept");
+
+	return accept != NULL && strcmp(accept, "*/*") == 0;
+}
+
 /* Some answers contain texts of other peers, so browsers get a strict policy.
  */
 static bool add_headers(struct MHD_Response *r, const struct http_exchange *x)
 {
 	const struct http_answer *a = &x->answer;
 	const char *const headers[][2] = {
-		{ "Content-Type", a->type },
+		{ "Content-Type", a->stream && names_charset(x)
+					  ? "text/event-stream; charset=utf-8"
+					  : a->type },
 		{ "Connection", x->stays ? NULL : "close" },
 		{ "Cache-Control", "no-store" },
 		{ "X-Content-Type-Options", "nosniff" },
@@ -62,8 +75,11 @@ static bool probe(struct http_exchange *x)
 static bool poll_task(struct http_exchange *x)
 {
 	struct http_answer *a = &x->answer;
+	bool ready = a->task->poll(a->task, a, x->ending) || probe(x);
 
-	return a->task->poll(a->task, a, x->ending) || probe(x);
+	if (ready && a->stream && !names_charset(x))
+		buf_escape_non_ascii(&a->body);
+	return ready;
 }
 
 /* Sets whether closing the socket resets the connection. A list in parts ends

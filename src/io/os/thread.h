@@ -57,6 +57,7 @@
  *   checkpoint.mu the file of since_last                 resume.mu
  *   resume.mu     the ranges that wait for that file     -
  *   published.mu  the messages that --confirm asks for   -
+ *   senders.mu    the senders that threads are using     -
  *   kept.mu       the last member list of a wait         -
  *   route.mu      whether a program is client or member  client.mu
  *   input.mu      who reads a local client's socket      client.mu, and those

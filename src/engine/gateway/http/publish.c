@@ -2,6 +2,7 @@
 #include "engine/gateway/http/routes.h"
 
 #include "base/topic.h"
+#include "engine/gateway/acks.h"
 #include "io/os/clock.h"
 
 #include <stdlib.h>
@@ -47,8 +48,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 		refuse(a, p->obstacle);
 	else if (expired)
 		http_error(a, HTTP_UNAVAILABLE, "unconfirmed",
-			   "the message was not acknowledged in time, but may "
-			   "still be delivered");
+			   ACKS_UNCONFIRMED);
 	else
 		return false;
 	post_release(p);
@@ -96,7 +96,8 @@ static const char *read_parameter(void *ctx, const char *name,
 					 : "ttl must be " CONFIG_TTL_RULE;
 	}
 	if (strcmp(name, "topic") != 0)
-		return "the parameters are topic and ttl";
+		return "the parameters are topic and ttl, and sender with "
+		       "number";
 	if (topic->at != NULL)
 		return "a message has only one topic";
 	*topic = (struct plain_text){ value, strlen(value) };

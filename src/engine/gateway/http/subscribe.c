@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HEARTBEAT_MS 5000
-
 struct parameters {
 	char filter[TOPIC_FILTER_MAX];
 	bool catch_up;
@@ -55,7 +53,7 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 	}
 	if (last || clock_ms() >= s->heartbeat_ms) {
 		buf_fmt(b, "event: heartbeat\nid: %s\ndata: {}\n\n", id);
-		s->heartbeat_ms = clock_ms() + HEARTBEAT_MS;
+		s->heartbeat_ms = clock_ms() + API_HEARTBEAT_MS;
 	}
 	return b->len > 0 || b->failed;
 }

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #define WAIT_MS 10000
-#define HEARTBEAT_MS 5000
 
 struct request {
 	struct http_task task; /* must be first */
@@ -139,7 +138,7 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 
 		buf_fmt(b, "event: heartbeat\ndata: {%s}\n\n",
 			stale ? "\"stale\":true" : "");
-		q->heartbeat_ms = clock_ms() + HEARTBEAT_MS;
+		q->heartbeat_ms = clock_ms() + API_HEARTBEAT_MS;
 	}
 	b->failed |= records.failed;
 	buf_free(&records);

@@ -1,0 +1,194 @@
+#include "engine/gateway/rpc.h"
+
+#include "base/payload64.h"
+#include "engine/gateway/rpc_publish.h"
+#include "engine/gateway/senders.h"
+#include "engine/member/report.h"
+#include "engine/query/wait.h"
+#include "engine/values/machines.h"
+#include "engine/values/values.h"
+#include "io/os/clock.h"
+
+#include <poll.h>
+
+/* --- asking the members --- */
+
+bool rpc_read_machines(const struct member *me, bool all, struct buf *records,
+		       struct buf *reason)
+{
+	struct value_result r = machines_read(me, clock_ms(), records);
+
+	if (!all || r.status == VALUE_OK)
+		return true;
+	buf_fmt(reason, "cannot read the known machines: %s", r.reason);
+	return false;
+}
+
+struct asking {
+	const struct rpc_client *client;
+	const struct request *request;
+};
+
+static bool is_over(void *asking)
+{
+	const struct asking *a = asking;
+
+	return rpc_is_cancelled(a->client) ||
+	       (a->request->for_program &&
+		clock_ms() - RPC_GRACE_MS > a->request->deadline_ms);
+}
+
+enum err rpc_ask_members(const struct rpc_client *c, const struct request *q,
+			 struct buf *lines, struct buf *summary)
+{
+	struct round_options how = { .snapshot = report_snapshot_options(c->me),
+				     .signer = c->me->signer };
+	struct asking asking = { c, q };
+	struct buf machines = { 0 };
+	enum err e = ERR_NOT_FOUND;
+
+	if (q->name != NULL && c->no_queries != NULL) {
+		buf_str(summary, c->no_queries);
+		return ERR_KEY;
+	}
+	how.snapshot.cancelled = is_over;
+	how.snapshot.ctx = &asking;
+	how.snapshot.quiet = true;
+	if (rpc_read_machines(c->me, q->all, &machines, summary)) {
+		how.machines = bytes_of(&machines);
+		e = wait_serve(q, &how, lines, summary);
+	}
+	buf_free(&machines);
+	return e;
+}
+
+/* Completes the request with the call's selection, and carries it out. */
+static enum rpc_status ask(struct rpc_call *c, struct request q)
+{
+	const struct rpc_request *call = c->request;
+	struct buf members = { 0 };
+	enum err e;
+
+	q.selection = (struct selection){ call->tags, call->machines };
+	q.all = call->all;
+	q.expect = call->expect;
+	q.deadline_ms = call->deadline_ms;
+	q.json = q.for_program = true;
+	if (q.all) { /* waits for a complete table, as a command does */
+		(void)machines_read(c->client.me, q.deadline_ms, &members);
+		buf_reset(&members);
+	}
+	e = rpc_ask_members(&c->client, &q, &members, &c->reason);
+	if (e == ERR_STOPPED && !rpc_is_cancelled(&c->client))
+		(void)rpc_fail(c, RPC_OK,
+			       "no member was asked: no seed has answered in "
+			       "time");
+	buf_fmt(&c->lines,
+		"{\"ok\":%s,\"summary\":", e == ERR_OK ? "true" : "false");
+	buf_json_visible(&c->lines, c->reason.data, c->reason.len);
+	buf_str(&c->lines, "}\n");
+	buf_add(&c->lines, members.data, members.len);
+	c->lines.failed |= members.failed;
+	buf_free(&members);
+	return e == ERR_KEY ? RPC_REFUSED : RPC_OK;
+}
+
+static enum rpc_status query(struct rpc_call *c)
+{
+	const struct rpc_request *q = c->request;
+	struct buf data = { 0 };
+	enum rpc_status status;
+
+	if (q->data.n > QUERY_DATA_MAX)
+		return rpc_fail(c, RPC_TOO_LARGE,
+				"a query has at most %d bytes", QUERY_DATA_MAX);
+	payload64_add(&data, q->data.at, q->data.n);
+	status = data.failed ? rpc_fail(c, RPC_UNAVAILABLE, "%s",
+					err_text(ERR_NOMEM))
+			     : ask(c, (struct request){ .name = q->name,
+							.data = { data.data,
+								  data.len } });
+	buf_free(&data);
+	return status;
+}
+
+/* Asks about this machine's current value of the key. */
+static enum rpc_status confirm_value(struct rpc_call *c)
+{
+	struct msg_value_request q = {
+		VALUE_GET, .keys = text_of(c->request->key),
+		.wait_ms = (uint64_t)clock_left(c->request->deadline_ms)
+	};
+	struct buf found = { 0 }, stamp = { 0 };
+	struct value_call get;
+	enum rpc_status status;
+	struct bytes rest;
+	struct record r;
+
+	values_begin(&get, c->client.me->values, &q);
+	while (!values_poll(&get, rpc_is_cancelled(&c->client), &found))
+		(void)poll(NULL, 0, VALUES_TICK_MS);
+	rest = bytes_of(&found);
+	if (get.result.status == VALUE_OK && record_next(&rest, &r))
+		record_add_stamp(&stamp, &r);
+	if (stamp.len > 0 && !stamp.failed)
+		status = ask(c, (struct request){ .stamps = bytes_of(&stamp) });
+	else
+		status = rpc_fail(
+			c,
+			get.result.status == VALUE_MISSING ? RPC_MISSING
+							   : RPC_UNAVAILABLE,
+			"%s",
+			get.result.status == VALUE_OK ? err_text(ERR_NOMEM)
+						      : get.result.reason);
+	buf_free(&found);
+	buf_free(&stamp);
+	return status;
+}
+
+/* --- the calls --- */
+
+static enum rpc_status dispatch(struct rpc_call *c)
+{
+	const struct rpc_request *q = c->request;
+	uint64_t data_max = c->client.me->config->gossip.data_max;
+	struct range message = { q->message.run, q->message.first,
+				 q->message.first };
+
+	if (q->verb == RPC_QUERY)
+		return query(c);
+	if (q->verb == RPC_CONFIRM && *q->key != '\0')
+		return confirm_value(c);
+	if (q->verb == RPC_CONFIRM)
+		return ask(c, (struct request){ .ranges = &message,
+						.range_count = 1 });
+	if (q->data.n > data_max)
+		return rpc_fail(c, RPC_TOO_LARGE,
+				"the message has %zu bytes; [gossip] max_data "
+				"allows %llu",
+				q->data.n, (unsigned long long)data_max);
+	return *q->sender != '\0' ? senders_serve(c) : rpc_publish(c);
+}
+
+/* Calls that wait for members are counted apart, so that they cannot keep
+ * publishers out. */
+enum rpc_status rpc_run(struct rpc_call *c)
+{
+	bool asks = c->request->verb >= RPC_CONFIRM;
+	atomic_uint *running = &c->client.me->calls[asks];
+	enum rpc_status status;
+
+	if (atomic_fetch_add(running, 1) >= RPC_CALLS_MAX)
+		status = rpc_fail(c, RPC_UNAVAILABLE,
+				  "the daemon is already serving %d %s",
+				  RPC_CALLS_MAX,
+				  asks ? "queries and receipts" : "publishers");
+	else if (clock_ms() > c->request->deadline_ms)
+		status = rpc_fail(c, RPC_UNAVAILABLE,
+				  "the call reached the daemon after its time "
+				  "limit");
+	else
+		status = dispatch(c);
+	atomic_fetch_sub(running, 1);
+	return status;
+}

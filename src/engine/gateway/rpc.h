@@ -1,0 +1,27 @@
+/* Carries out the calls of programs, the same for the library and for HTTP
+ * (docs/library.md). These functions block. Any thread that holds no lock. */
+#ifndef GATEWAY_RPC_H
+#define GATEWAY_RPC_H
+
+#include "engine/gateway/rpc_call.h"
+#include "engine/query/round.h"
+
+/* At most this many calls wait for members, and as many others run. */
+#define RPC_CALLS_MAX 64
+/* A call ends at most this long after its deadline, unless the disk stalls. */
+#define RPC_GRACE_MS 400
+
+/* The first line of receipts and queries has `ok` and `summary`, and each
+ * further one a member. */
+enum rpc_status rpc_run(struct rpc_call *c);
+
+/* Sends a request to the members for a client, under the daemon's identity.
+ * Returns like wait_serve; ERR_KEY: the client may send no queries. */
+enum err rpc_ask_members(const struct rpc_client *c, const struct request *q,
+			 struct buf *lines, struct buf *summary);
+/* Appends the records of the known machines. Returns false, with a reason, if
+ * `all` needs machines that may be missing. */
+bool rpc_read_machines(const struct member *me, bool all, struct buf *records,
+		       struct buf *reason);
+
+#endif

@@ -1,0 +1,31 @@
+/* A call that the daemon is carrying out for a program. */
+#ifndef GATEWAY_RPC_CALL_H
+#define GATEWAY_RPC_CALL_H
+
+#include "engine/gateway/rpc_request.h"
+#include "engine/member/member.h"
+
+/* Whoever has made a call, or has delegated a request. */
+struct rpc_client {
+	struct member *me;
+	const char *no_queries; /* why it may send none; or NULL */
+	bool (*has_left)(void *ctx);
+	void *ctx;
+};
+
+struct rpc_call {
+	struct rpc_client client;
+	const struct rpc_request *request;
+	struct buf reason; /* of a failure; one line */
+	struct buf lines;  /* the result: a JSON object on each */
+};
+
+/* Sets the reason, and returns the status. */
+enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
+			 const char *fmt, ...) PRINTF_LIKE(3, 4);
+/* Returns whether the daemon is stopping, or the client has left. */
+bool rpc_is_cancelled(const struct rpc_client *c);
+/* Sleeps briefly. Returns false if the call is cancelled, or its time is up. */
+bool rpc_pause(const struct rpc_call *c);
+
+#endif

@@ -1,0 +1,221 @@
+#include "engine/gateway/rpc_request.h"
+
+#include "base/crypto.h"
+#include "config/config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+#define BIT(n) (1U << (n))
+#define NAME_RULE "1 to 31 of A-Z a-z 0-9 . _ -"
+#define SELECTION (BIT(MACHINE) | BIT(TAG) | BIT(ALL) | BIT(EXPECT))
+#define MESSAGE_ID (BIT(ORIGIN) | BIT(INCARNATION) | BIT(SEQ))
+#define SELECTION_NAMES "machine, tag, all and expect"
+
+enum parameter {
+	TOPIC,
+	TTL,
+	SENDER,
+	NUMBER,
+	ORIGIN,
+	INCARNATION,
+	SEQ,
+	KEY,
+	NAME,
+	MACHINE,
+	TAG,
+	ALL,
+	EXPECT
+};
+
+static const char *const parameters[] = {
+	"topic", "ttl",  "sender",  "number", "origin", "incarnation", "seq",
+	"key",   "name", "machine", "tag",    "all",    "expect",
+};
+
+static const struct {
+	const char *name;
+	unsigned takes;
+	const char *usage;
+} verbs[] = {
+	[RPC_PUBLISH] = { "publish",
+			  BIT(TOPIC) | BIT(TTL) | BIT(SENDER) | BIT(NUMBER),
+			  "a message takes topic, ttl, sender and number" },
+	[RPC_LAST] = { "last", BIT(SENDER), "give the name of a sender" },
+	[RPC_FORGET] = { "forget", BIT(SENDER), "give the name of a sender" },
+	[RPC_CONFIRM] = { "confirm", MESSAGE_ID | BIT(KEY) | SELECTION,
+			  "receipts take origin, incarnation and seq, or key; "
+			  "and " SELECTION_NAMES },
+	[RPC_QUERY] = { "query", BIT(NAME) | SELECTION,
+			"a query takes its name, and " SELECTION_NAMES },
+};
+
+const char *rpc_verb_name(enum rpc_verb verb)
+{
+	return verbs[verb].name;
+}
+
+static const char *set_text(char *out, size_t size, const char *value,
+			    const char *fault)
+{
+	if (fault == NULL)
+		(void)snprintf(out, size, "%s", value);
+	return fault;
+}
+
+static const char *set_name(char out[NETWORK_MAX], const char *value)
+{
+	return set_text(out, NETWORK_MAX, value,
+			*value != '\0' && network_is_name(value, strlen(value))
+				? NULL
+				: "the name of a sender or a query must "
+				  "be " NAME_RULE);
+}
+
+static const char *set_number(uint64_t *out, const char *value)
+{
+	return decimal_read(value, strlen(value), SEQ_MAX, out) && *out > 0
+		       ? NULL
+		       : "a number must be from 1 to 9007199254740991";
+}
+
+/* Appends an item to a comma-separated list. Returns false if it is full. */
+static bool add_item(char *list, size_t size, const char *item)
+{
+	size_t n = strlen(list);
+
+	return (size_t)snprintf(list + n, size - n, "%s%s", n > 0 ? "," : "",
+				item) < size - n;
+}
+
+static const char *add_machine(struct rpc_request *q, const char *name)
+{
+	if (*name == '\0' || about_name_fault(name) != NULL)
+		return "a machine's name has 1 to 63 letters, digits and "
+		       ". - _ : / @ +";
+	return add_item(q->machines, sizeof q->machines, name)
+		       ? NULL
+		       : "the names of the machines exceed 4095 bytes";
+}
+
+static const char *add_tag(struct rpc_request *q, const char *tag)
+{
+	if (*tag == '\0' || strchr(tag, ',') != NULL ||
+	    about_tags_fault(tag) != NULL)
+		return "a tag is one key with its value, like role=web";
+	return add_item(q->tags, sizeof q->tags, tag)
+		       ? NULL
+		       : "the tags exceed 96 bytes";
+}
+
+static const char *set_value(struct rpc_request *q, enum parameter p,
+			     const char *value)
+{
+	size_t n = strlen(value);
+
+	switch (p) {
+	case TOPIC:
+		return set_text(q->topic, sizeof q->topic, value,
+				topic_fault(value, n));
+	case TTL:
+		q->ttl_ms = config_parse_ttl(value);
+		return q->ttl_ms != 0 ? NULL : "ttl must be " CONFIG_TTL_RULE;
+	case SENDER:
+		return set_name(q->sender, value);
+	case NUMBER:
+		return set_number(&q->number, value);
+	case ORIGIN:
+		return addr_parse(value, n, &q->message.run.addr)
+			       ? NULL
+			       : "origin must be the address of a message";
+	case INCARNATION:
+		return set_number(&q->message.run.incarnation, value);
+	case SEQ:
+		return set_number(&q->message.first, value);
+	case KEY:
+		return set_text(q->key, sizeof q->key, value,
+				topic_file_prefix(value, n) > 0
+					? "programs get no receipts for files"
+					: topic_key_fault(value, n));
+	case NAME:
+		return set_name(q->name, value);
+	case MACHINE:
+		return add_machine(q, value);
+	case TAG:
+		return add_tag(q, value);
+	case ALL:
+		q->all = strcmp(value, "yes") == 0;
+		return q->all || strcmp(value, "no") == 0
+			       ? NULL
+			       : "all must be yes or no";
+	default:
+		return set_number(&q->expect, value);
+	}
+}
+
+const char *rpc_request_set(struct rpc_request *q, const char *name,
+			    const char *value)
+{
+	unsigned p = 0;
+
+	while (p < COUNT(parameters) && strcmp(parameters[p], name) != 0)
+		p++;
+	if ((verbs[q->verb].takes & BIT(p)) == 0)
+		return verbs[q->verb].usage;
+	if ((q->given & BIT(p)) != 0 && p != MACHINE && p != TAG)
+		return "only machine and tag may be repeated";
+	q->given |= BIT(p);
+	return set_value(q, (enum parameter)p, value);
+}
+
+const char *rpc_request_check(const struct rpc_request *q)
+{
+	unsigned subject = q->given & ~SELECTION;
+	bool complete = q->verb == RPC_CONFIRM
+				? subject == MESSAGE_ID || subject == BIT(KEY)
+				: subject != 0;
+
+	if (q->verb != RPC_PUBLISH)
+		return complete ? NULL : verbs[q->verb].usage;
+	return (*q->sender != '\0') == (q->number != 0)
+		       ? NULL
+		       : "give both a sender and a number, or neither";
+}
+
+/* Reads the lines VERB, DEADLINE and DATA, and decodes the data in place. */
+static bool read_head(char **text, struct rpc_request *q)
+{
+	const char *verb = strsep(text, "\n"), *deadline = strsep(text, "\n");
+	char *data = strsep(text, "\n");
+	unsigned v = 0;
+	uint64_t ms;
+
+	while (v < COUNT(verbs) && strcmp(verbs[v].name, verb) != 0)
+		v++;
+	if (v == COUNT(verbs) || data == NULL ||
+	    !decimal_read(deadline, strlen(deadline), INT64_MAX / 2, &ms) ||
+	    base64_decode(data, strlen(data), data, strlen(data), &q->data.n) !=
+		    ERR_OK)
+		return false;
+	q->verb = (enum rpc_verb)v;
+	q->deadline_ms = (int64_t)ms;
+	q->data.at = (const uint8_t *)data;
+	return true;
+}
+
+const char *rpc_request_parse(char *text, struct rpc_request *q)
+{
+	const char *fault = NULL;
+
+	*q = (struct rpc_request){ 0 };
+	if (!read_head(&text, q))
+		return "the call is malformed, or the daemon is too old for it";
+	while (fault == NULL && text != NULL) {
+		char *value = strsep(&text, "\n");
+		const char *name = strsep(&value, "=");
+
+		fault = rpc_request_set(q, name, value != NULL ? value : "");
+	}
+	return fault != NULL ? fault : rpc_request_check(q);
+}

@@ -1,0 +1,287 @@
+/* Messages with a result, receipts and queries. Each is a task that makes a
+ * call to the daemon, which checks the parameters. */
+#include "base/payload64.h"
+#include "engine/gateway/rpc_request.h"
+#include "io/admin/control.h"
+#include "io/os/clock.h"
+#include "library/failure.h"
+#include "library/results.h"
+#include "library/task.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* --- requests --- */
+
+struct draft {
+	seedpeer *peer;
+	int timeout_ms;
+	int rc; /* the first failure */
+	struct rpc_request parsed;
+	struct buf text;
+};
+
+static void refuse(struct draft *d, int number, const char *reason)
+{
+	if (d->rc == 0 && reason != NULL)
+		d->rc = failure(number, "%s", reason);
+}
+
+static void draft_begin(struct draft *d, seedpeer *p, enum rpc_verb verb,
+			struct bytes data, int timeout_ms)
+{
+	*d = (struct draft){ p, timeout_ms, handle_check_unlimited(p),
+			     .parsed.verb = verb };
+	if (data.at == NULL && data.n > 0)
+		refuse(d, EINVAL, "the data is NULL");
+	if (data.n > DATA_MAX)
+		refuse(d, EMSGSIZE, "the data exceeds 1 MiB");
+	if (timeout_ms == 0 || timeout_ms > RPC_WAIT_MS_MAX)
+		refuse(d, EINVAL, "a time limit must be from 1 ms to 24 h");
+	if (d->rc != 0)
+		return;
+	if (timeout_ms < 0)
+		d->timeout_ms = (int)p->profile.wait_ms;
+	buf_fmt(&d->text, CONTROL_RELAY RPC_PREFIX "%s\n%lld\n",
+		rpc_verb_name(verb), (long long)clock_ms() + d->timeout_ms);
+	payload64_add(&d->text, data.at, data.n);
+}
+
+/* Adds a parameter, unless the value is NULL. No valid value has a newline. */
+static void add(struct draft *d, const char *name, const char *value)
+{
+	if (d->rc != 0 || value == NULL)
+		return;
+	refuse(d, EINVAL, rpc_request_set(&d->parsed, name, value));
+	buf_fmt(&d->text, "\n%s=%s", name, value);
+}
+
+/* Adds a parameter, unless the number is 0. */
+static void add_number(struct draft *d, const char *name, uint64_t number,
+		       const char *unit)
+{
+	char text[DECIMAL_MAX + 8];
+
+	(void)snprintf(text, sizeof text, "%llu%s", (unsigned long long)number,
+		       unit);
+	add(d, name, number != 0 ? text : NULL);
+}
+
+/* An empty list would select every member. */
+static void add_list(struct draft *d, const char *name, const char *const *list)
+{
+	if (list != NULL && *list == NULL)
+		refuse(d, EINVAL, "a list of machines or tags is empty");
+	for (; list != NULL && *list != NULL; list++)
+		add(d, name, *list);
+}
+
+static void add_selection(struct draft *d, const struct seedpeer_selection *s)
+{
+	if (s == NULL)
+		return;
+	add_list(d, "machine", s->machines);
+	add_list(d, "tag", s->tags);
+	add(d, "all", s->all ? "yes" : NULL);
+	add_number(d, "expect", s->expect, "");
+}
+
+static int draft_launch(struct draft *d, seedpeer_task **task)
+{
+	int rc;
+
+	refuse(d, EINVAL, rpc_request_check(&d->parsed));
+	if (buf_text(&d->text) == NULL)
+		refuse(d, ENOMEM, err_text(ERR_NOMEM));
+	rc = task_begin_call(d->peer, d->text.data, d->timeout_ms, d->rc, task);
+	buf_free(&d->text);
+	return rc;
+}
+
+int seedpeer_begin_publish(seedpeer *p, const struct seedpeer_publication *m,
+			   int timeout_ms, seedpeer_task **task)
+{
+	struct draft d;
+
+	if (m == NULL)
+		return task_begin_call(p, NULL, 0,
+				       failure(EINVAL, "the message is NULL"),
+				       task);
+	draft_begin(&d, p, RPC_PUBLISH, (struct bytes){ m->data, m->size },
+		    timeout_ms);
+	add(&d, "topic", m->topic);
+	add_number(&d, "ttl", m->ttl_ms > 0 ? (uint64_t)m->ttl_ms : 0, "ms");
+	add(&d, "sender", m->sender);
+	add_number(&d, "number", m->number, "");
+	return draft_launch(&d, task);
+}
+
+int seedpeer_begin_sender(seedpeer *p, int operation, const char *sender,
+			  int timeout_ms, seedpeer_task **task)
+{
+	struct draft d;
+
+	draft_begin(&d, p,
+		    operation == SEEDPEER_FORGET_SENDER ? RPC_FORGET : RPC_LAST,
+		    (struct bytes){ 0 }, timeout_ms);
+	if (operation != SEEDPEER_FORGET_SENDER &&
+	    operation != SEEDPEER_LAST_NUMBER)
+		refuse(&d, EINVAL, "this operation is not for a sender");
+	add(&d, "sender", sender);
+	return draft_launch(&d, task);
+}
+
+int seedpeer_begin_confirm(seedpeer *p, const char *origin,
+			   uint64_t incarnation, uint64_t seq,
+			   const struct seedpeer_selection *s, int timeout_ms,
+			   seedpeer_task **task)
+{
+	struct draft d;
+
+	draft_begin(&d, p, RPC_CONFIRM, (struct bytes){ 0 }, timeout_ms);
+	add(&d, "origin", origin);
+	add_number(&d, "incarnation", incarnation, "");
+	add_number(&d, "seq", seq, "");
+	add_selection(&d, s);
+	return draft_launch(&d, task);
+}
+
+int seedpeer_begin_confirm_value(seedpeer *p, const char *key,
+				 const struct seedpeer_selection *s,
+				 int timeout_ms, seedpeer_task **task)
+{
+	struct draft d;
+
+	draft_begin(&d, p, RPC_CONFIRM, (struct bytes){ 0 }, timeout_ms);
+	add(&d, "key", key);
+	add_selection(&d, s);
+	return draft_launch(&d, task);
+}
+
+int seedpeer_begin_query(seedpeer *p, const char *name, const void *data,
+			 size_t size, const struct seedpeer_selection *s,
+			 int timeout_ms, seedpeer_task **task)
+{
+	struct draft d;
+
+	draft_begin(&d, p, RPC_QUERY, (struct bytes){ data, size }, timeout_ms);
+	add(&d, "name", name);
+	add_selection(&d, s);
+	return draft_launch(&d, task);
+}
+
+/* --- results --- */
+
+static int conclude(int rc, bool good, char *json)
+{
+	free(json);
+	return rc < 0 || good
+		       ? rc
+		       : failure(EBADMSG, "the result is of another kind, or "
+					  "memory is short");
+}
+
+int seedpeer_finish_publish(seedpeer_task *task, struct seedpeer_sent *sent)
+{
+	struct seedpeer_sent unused;
+	char *json;
+	int rc = seedpeer_finish(task, &json);
+
+	return conclude(
+		rc,
+		json != NULL &&
+			results_read_sent(json, sent != NULL ? sent : &unused),
+		json);
+}
+
+int seedpeer_finish_sender(seedpeer_task *task, uint64_t *number)
+{
+	uint64_t unused;
+	char *json;
+	int rc = seedpeer_finish(task, &json);
+
+	return conclude(rc,
+			json != NULL && results_read_number(
+						json, number != NULL ? number
+								     : &unused),
+			json);
+}
+
+int seedpeer_finish_results(seedpeer_task *task, seedpeer_result_taker *take,
+			    void *ctx)
+{
+	struct buf summary = { 0 };
+	char *json;
+	int rc = seedpeer_finish(task, &json);
+	bool ok = false;
+	bool good = json != NULL &&
+		    results_read_members(json, take, ctx, &ok, &summary);
+
+	if (good)
+		rc = failure(ok ? 0 : EREMOTEIO, "%s", summary.data);
+	buf_free(&summary);
+	return conclude(rc, good, json);
+}
+
+/* --- the blocking forms --- */
+
+int seedpeer_publish(seedpeer *p, const struct seedpeer_publication *m,
+		     int timeout_ms, struct seedpeer_sent *sent)
+{
+	seedpeer_task *t;
+	int rc = seedpeer_begin_publish(p, m, timeout_ms, &t);
+
+	return rc < 0 ? rc : seedpeer_finish_publish(task_await(t), sent);
+}
+
+int seedpeer_last_number(seedpeer *p, const char *sender, int timeout_ms,
+			 uint64_t *number)
+{
+	seedpeer_task *t;
+	int rc = seedpeer_begin_sender(p, SEEDPEER_LAST_NUMBER, sender,
+				       timeout_ms, &t);
+
+	return rc < 0 ? rc : seedpeer_finish_sender(task_await(t), number);
+}
+
+int seedpeer_forget_sender(seedpeer *p, const char *sender, int timeout_ms)
+{
+	seedpeer_task *t;
+	int rc = seedpeer_begin_sender(p, SEEDPEER_FORGET_SENDER, sender,
+				       timeout_ms, &t);
+
+	return rc < 0 ? rc : seedpeer_finish_sender(task_await(t), NULL);
+}
+
+int seedpeer_confirm(seedpeer *p, const char *origin, uint64_t incarnation,
+		     uint64_t seq, const struct seedpeer_selection *s,
+		     int timeout_ms, seedpeer_result_taker *take, void *ctx)
+{
+	seedpeer_task *t;
+	int rc = seedpeer_begin_confirm(p, origin, incarnation, seq, s,
+					timeout_ms, &t);
+
+	return rc < 0 ? rc : seedpeer_finish_results(task_await(t), take, ctx);
+}
+
+int seedpeer_confirm_value(seedpeer *p, const char *key,
+			   const struct seedpeer_selection *s, int timeout_ms,
+			   seedpeer_result_taker *take, void *ctx)
+{
+	seedpeer_task *t;
+	int rc = seedpeer_begin_confirm_value(p, key, s, timeout_ms, &t);
+
+	return rc < 0 ? rc : seedpeer_finish_results(task_await(t), take, ctx);
+}
+
+int seedpeer_query(seedpeer *p, const char *name, const void *data, size_t size,
+		   const struct seedpeer_selection *s, int timeout_ms,
+		   seedpeer_result_taker *take, void *ctx)
+{
+	seedpeer_task *t;
+	int rc = seedpeer_begin_query(p, name, data, size, s, timeout_ms, &t);
+
+	return rc < 0 ? rc : seedpeer_finish_results(task_await(t), take, ctx);
+}

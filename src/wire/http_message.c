@@ -1,0 +1,113 @@
+#include "wire/http_message.h"
+
+#include "base/ascii.h"
+#include "base/buf.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define FROM "Seedpeer-From"
+#define KEY "Seedpeer-Key"
+#define LENGTH "Content-Length"
+
+static bool is_blank(char c)
+{
+	return c == ' ' || c == '\t' || c == '\r';
+}
+
+static struct plain_text trim(const char *at, const char *end)
+{
+	while (at < end && is_blank(*at))
+		at++;
+	while (at < end && is_blank(end[-1]))
+		end--;
+	return (struct plain_text){ at, (size_t)(end - at) };
+}
+
+/* Accepts "POST ..." and "HTTP/1.x NNN ...". */
+static bool read_first_line(struct plain_text line, struct http_message *m)
+{
+	const size_t at = strlen("HTTP/1.x "), digits = 3;
+	uint64_t status;
+
+	if (line.n > strlen("POST ") && memcmp(line.at, "POST ", 5) == 0)
+		return true;
+	if (line.n < at + digits || memcmp(line.at, "HTTP/1.", at - 2) != 0 ||
+	    !decimal_read(line.at + at, digits, 999, &status) ||
+	    (line.n > at + digits && line.at[at + digits] != ' '))
+		return false;
+	m->status = (unsigned)status;
+	return status >= 100;
+}
+
+static bool read_header(struct plain_text line, struct http_message *m)
+{
+	const char *colon = memchr(line.at, ':', line.n);
+	struct plain_text value;
+	char name[24];
+	uint64_t length;
+
+	if (colon == NULL)
+		return false;
+	value = trim(colon + 1, line.at + line.n);
+	(void)snprintf(name, sizeof name, "%.*s", (int)(colon - line.at),
+		       line.at);
+	if (ascii_casecmp(name, FROM) == 0)
+		m->from = value;
+	if (ascii_casecmp(name, KEY) == 0)
+		m->key = value;
+	if (ascii_casecmp(name, LENGTH) != 0)
+		return ascii_casecmp(name, "Transfer-Encoding") != 0;
+	if (!decimal_read(value.at, value.n, SIZE_MAX / 2, &length))
+		return false;
+	m->body_bytes = (size_t)length;
+	return true;
+}
+
+enum err http_message_parse(const char *text, size_t n, struct http_message *m)
+{
+	size_t limit = n < HTTP_MESSAGE_HEAD_MAX ? n : HTTP_MESSAGE_HEAD_MAX;
+
+	*m = (struct http_message){ .body_bytes = HTTP_MESSAGE_OPEN };
+	for (size_t at = 0; at < limit;) {
+		const char *end = memchr(text + at, '\n', limit - at);
+		struct plain_text line;
+
+		if (end == NULL)
+			break;
+		line = trim(text + at, end);
+		if (at > 0 && line.n == 0) {
+			m->head_bytes = (size_t)(end + 1 - text);
+			return ERR_OK;
+		}
+		if (!(at == 0 ? read_first_line : read_header)(line, m))
+			return ERR_SYNTAX;
+		at = (size_t)(end + 1 - text);
+	}
+	return limit == HTTP_MESSAGE_HEAD_MAX ? ERR_TOO_LONG : ERR_NOT_FOUND;
+}
+
+static void add_body(struct buf *out, struct bytes data)
+{
+	buf_fmt(out,
+		"Content-Type: application/octet-stream\r\n" LENGTH
+		": %zu\r\n\r\n",
+		data.n);
+	buf_add(out, data.at, data.n);
+}
+
+void http_message_add_query(struct buf *out, const char *name, const char *from,
+			    const char *key, struct bytes data)
+{
+	buf_fmt(out, "POST /%s HTTP/1.0\r\nHost: localhost\r\n" FROM ": %s\r\n",
+		name, from);
+	if (*key != '\0')
+		buf_fmt(out, KEY ": %s\r\n", key);
+	add_body(out, data);
+}
+
+void http_message_add_answer(struct buf *out, bool ok, struct bytes data)
+{
+	buf_fmt(out, "HTTP/1.0 %s\r\n", ok ? "200 OK" : "500 Failed");
+	add_body(out, data);
+}
