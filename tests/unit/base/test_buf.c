@@ -228,3 +228,13 @@ TEST(json_is_one_line_for_every_reader)
 		buf_free(&b);
 	}
 }
+
+TEST(json_can_be_rewritten_as_ascii)
+{
+	struct buf b = { 0 };
+
+	buf_str(&b, "\"a\xc3\xbc\xe2\x82\xac-\xf0\x9f\x8d\xb5\"\n");
+	buf_escape_non_ascii(&b);
+	assert_holds(&b, "\"a\\u00fc\\u20ac-\\ud83c\\udf75\"\n");
+	buf_free(&b);
+}

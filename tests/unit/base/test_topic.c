@@ -105,3 +105,12 @@ TEST(patterns_overlap_if_a_key_can_match_both)
 	assert_true(topic_filter_overlaps("b a", "a c b"));
 	assert_false(topic_filter_overlaps("a d", "a c b"));
 }
+
+TEST(filters_are_equal_in_any_order)
+{
+	assert_true(topic_filters_equal("a b.>", "b.> a a"));
+	assert_true(topic_filters_equal("", ""));
+	assert_false(topic_filters_equal("a", ""));
+	assert_false(topic_filters_equal("a", "a b"));
+	assert_false(topic_filters_equal("ab", "a"));
+}

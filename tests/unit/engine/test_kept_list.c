@@ -28,3 +28,18 @@ TEST(a_member_has_departed_once_another_name_has_its_address)
 	assert_string_equal(m->about, "a");
 	buf_free(&departed);
 }
+
+TEST(only_a_recent_and_certain_list_with_one_such_member_will_do)
+{
+	struct member_record twins[] = { { .about = "a" },
+					 { .about = "a role=web" } };
+
+	put("a role=web", 100);
+	assert_true(kept_list_has_one("a", 99));
+	assert_false(kept_list_has_one("a", 100));
+	assert_false(kept_list_has_one("a,b", 99));
+	kept_list_put(false, &(struct snapshot){ twins, .count = 2 }, 100);
+	assert_false(kept_list_has_one("a", 99));
+	kept_list_put(false, &(struct snapshot){ twins, 1, .doubt = "?" }, 100);
+	assert_false(kept_list_has_one("a", 99));
+}

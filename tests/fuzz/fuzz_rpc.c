@@ -1,0 +1,104 @@
+/* The parsers behind the calls of programs. Each gets the same input: a call, a
+ * sender's log, an HTTP message, and the daemon's answer. */
+#include "engine/gateway/rpc_request.h"
+#include "engine/gateway/sender_log.h"
+#include "library/results.h"
+#include "wire/http_message.h"
+
+#include "fuzz.h"
+
+int LLVMFuzzerInitialize(int *argc, char ***argv)
+{
+	(void)argc;
+	(void)argv;
+	assert_int_equal(crypto_init(), ERR_OK);
+	return 0;
+}
+
+static size_t count(const char *text, const char *word)
+{
+	size_t n = 0;
+
+	for (; (text = strstr(text, word)) != NULL; text++)
+		n++;
+	return n;
+}
+
+/* Each line selects exactly one name. */
+static void try_call(char *text)
+{
+	size_t machines = count(text, "\nmachine="),
+	       tags = count(text, "\ntag=");
+	struct rpc_request q;
+
+	if (rpc_request_parse(text, &q) != NULL)
+		return;
+	assert_int_equal(count(q.machines, ",") + (*q.machines != '\0'),
+			 machines);
+	assert_int_equal(count(q.tags, ",") + (*q.tags != '\0'), tags);
+	assert_null(strchr(q.sender, '/'));
+	assert_true(q.verb != RPC_QUERY || *q.name != '\0');
+}
+
+/* The input is parsed as it is, and as a line with a valid checksum. Whatever
+ * precedes an entry, that entry counts. */
+static void try_log(const char *text, size_t n)
+{
+	struct buf b = { 0 };
+	struct sender_log log, again;
+
+	(void)sender_log_parse(text, n, &log);
+	buf_fmt(&b, "%u ", crypto_checksum(text, n));
+	buf_add(&b, text, n);
+	(void)sender_log_parse(b.data, b.len, &log);
+	sender_log_add(&b, &log.last, false);
+	assert_true(sender_log_parse(b.data, b.len, &again));
+	assert_int_equal(again.last.number, log.last.number);
+	assert_int_equal(again.last.message.first, log.last.message.first);
+	assert_int_equal(again.pending.number, 0);
+	buf_free(&b);
+}
+
+static void try_http(const char *text, size_t n)
+{
+	struct http_message m, cut;
+
+	if (http_message_parse(text, n, &m) != ERR_OK)
+		return;
+	assert_true(m.head_bytes <= n && m.from.n + m.key.n < m.head_bytes);
+	assert_int_equal(http_message_parse(text, m.head_bytes - 1, &cut),
+			 ERR_NOT_FOUND);
+}
+
+static void check_result(void *ctx, const struct seedpeer_result *r)
+{
+	(void)ctx;
+	assert_int_equal(((const char *)r->data)[r->size], '\0');
+	assert_true(r->status >= -1);
+}
+
+static void try_answer(char *text)
+{
+	struct buf summary = { 0 };
+	struct seedpeer_sent sent;
+	uint64_t number;
+	bool ok;
+
+	(void)results_read_sent(text, &sent);
+	(void)results_read_number(text, &number);
+	(void)results_read_members(text, check_result, NULL, &ok, &summary);
+	buf_free(&summary);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	char *call = strndup((const char *)data, size), *answer = strdup(call);
+
+	try_call(call);
+	try_answer(answer);
+	try_log((const char *)data, size);
+	try_http((const char *)data, size);
+	free(call);
+	free(answer);
+	return 0;
+}
