@@ -226,6 +226,15 @@ bool node_is_volatile(struct node *n, const struct identity *run, uint64_t seq)
 	       (e->saved_bytes == 0 || e->place >= u->writing);
 }
 
+bool node_had(struct node *n, const struct identity *run, uint64_t seq)
+{
+	const struct origin *r = origins_find(&n->g.origins, run);
+
+	return r != NULL &&
+	       (ranges_has(&r->aged, seq) ||
+		(ranges_has(&r->covered, seq) && !ranges_has(&r->absent, seq)));
+}
+
 enum err node_check_copy(struct node *n, const struct identity *run,
 			 uint64_t seq)
 {

@@ -108,6 +108,9 @@ enum err node_check_copy(struct node *n, const struct identity *run,
 /* Returns whether a crash would lose this message: it is this daemon's, and
  * neither the journal nor a neighbor has it yet. */
 bool node_is_volatile(struct node *n, const struct identity *run, uint64_t seq);
+/* Returns whether the store has or had this message. One that is only known of,
+ * or was given up, does not count. */
+bool node_had(struct node *n, const struct identity *run, uint64_t seq);
 /* Returns the highest seq of a run that a neighbor has announced or sent. */
 uint64_t node_announced(struct node *n, const struct identity *run);
 

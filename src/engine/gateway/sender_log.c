@@ -108,9 +108,11 @@ bool sender_log_parse(const char *text, size_t n, struct sender_log *out)
 enum sender_verdict sender_log_judge(enum fate fate, const struct outlook *node,
 				     bool journal_works, bool just_started)
 {
-	if (fate <= FATE_GONE)
+	bool heard = fate == FATE_WANTED ? node->current : node->told;
+
+	if (fate == FATE_HELD || fate == FATE_GONE)
 		return SENDER_PUBLISHED;
-	if (!journal_works || (node->linked ? !node->told : just_started))
+	if (!journal_works || (node->linked ? !heard : just_started))
 		return SENDER_WAIT;
 	return SENDER_NOT_PUBLISHED;
 }

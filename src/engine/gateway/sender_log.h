@@ -29,7 +29,7 @@ enum sender_verdict { SENDER_PUBLISHED, SENDER_NOT_PUBLISHED, SENDER_WAIT };
 
 /* Decides whether a pending message was published. After a crash the journal
  * knows; after a power loss only a neighbor may, so one that is linked, or may
- * be soon, is heard first. */
+ * be soon, is heard first. A message that is only wanted may never come. */
 enum sender_verdict sender_log_judge(enum fate fate, const struct outlook *node,
 				     bool journal_works, bool just_started);
 

@@ -2,7 +2,7 @@
 
 #include "engine/gateway/rpc_publish.h"
 #include "engine/gateway/sender_log.h"
-#include "engine/member/hub/hub.h"
+#include "engine/member/hub/hub_journal.h"
 #include "engine/member/journal.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
@@ -112,12 +112,22 @@ static bool complete(struct sender *s)
 	return true;
 }
 
+/* A message that was given up is as good as unknown, so it is repeated. */
+static enum fate pending_fate(const struct sender *s)
+{
+	struct range m = s->log.pending.message;
+	enum fate fate = hub_fate(s->me->hub, &m);
+
+	if (hub_had(s->me->hub, &m.run, m.last))
+		return FATE_HELD;
+	return fate == FATE_WANTED ? fate : FATE_UNKNOWN;
+}
+
 static enum sender_verdict judge(const struct sender *s)
 {
-	struct range message = s->log.pending.message;
 	struct outlook node = hub_outlook(s->me->hub);
 
-	return sender_log_judge(hub_fate(s->me->hub, &message), &node,
+	return sender_log_judge(pending_fate(s), &node,
 				journal_state(s->me->journal).id != 0,
 				clock_ms() - s->me->started_ms < HUB_ALONE_MS);
 }
@@ -125,7 +135,7 @@ static enum sender_verdict judge(const struct sender *s)
 static void recover(struct sender *s)
 {
 	if (read_log(s) == ERR_OK && s->log.pending.number != 0 &&
-	    hub_fate(s->me->hub, &s->log.pending.message) <= FATE_GONE)
+	    pending_fate(s) == FATE_HELD)
 		(void)complete(s);
 }
 

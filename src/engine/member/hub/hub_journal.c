@@ -54,6 +54,16 @@ void hub_restore(struct hub *h, const struct ev_restore *ev)
 	hub_done(h, &w);
 }
 
+bool hub_had(struct hub *h, const struct identity *run, uint64_t seq)
+{
+	bool had;
+
+	mutex_lock(&h->mu);
+	had = node_had(h->node, run, seq);
+	mutex_unlock(&h->mu);
+	return had;
+}
+
 enum err hub_check_copy(struct hub *h, const struct identity *run, uint64_t seq)
 {
 	enum err e;
