@@ -4,6 +4,7 @@
 # usage: scripts/soak.sh [PART...]      all of them without one: some three hours
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
+#   senders     500 kills and 50 power losses around numbered messages
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
@@ -36,7 +37,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days years released pip asan tsan torture faults fuzzing
-	values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
+	senders values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -69,6 +70,11 @@ clients() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'every start order' with_hosts \
 		processes gcc tests/soak/soak_start_order.py -n 16
+}
+
+senders() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'numbered messages' processes gcc tests/soak/soak_senders.py -n 6
 }
 
 values() {

@@ -1,5 +1,5 @@
-/* A faulty disk under the journal, for LD_PRELOAD. Files in the working
- * directory control it while the process runs:
+/* A faulty disk under the journal and the senders' logs, for LD_PRELOAD. Files
+ * in the working directory control it while the process runs:
  *
  *   disk.errno      writes and syncs fail; its size is the error number
  *   disk.CALL       read, write, sync, truncate or rename fails with EIO: once
@@ -18,7 +18,10 @@
  *   disk.btrfs      the file system is btrfs. Setting the attribute NOCOW on
  * the directory creates disk.nocow; files inherit it, unless disk.cow exists
  *   disk.stale      the free space is reported as it was at the first look
+ *   disk.pending    the process is killed after a sender's pending line
+ *   disk.done       the process is killed before a sender's done line
  *
+ * A sync of FILE waits while FILE.stall exists.
  * The variable DISK_SHIM_FILE names another database than messages.db. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -30,6 +33,7 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -63,7 +67,14 @@ static const char *after_name(const char *path)
 	return slash + 1 + strlen(name);
 }
 
-/* Returns false unless the descriptor belongs to the database. */
+static bool is_sender_log(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL && strncmp(slash, "/sender-", 8) == 0;
+}
+
+/* Returns false unless the descriptor belongs to the database or a sender. */
 static bool undo_path(int fd, char path[PATH_MAX])
 {
 	char name[32];
@@ -74,7 +85,7 @@ static bool undo_path(int fd, char path[PATH_MAX])
 	if (length < 0)
 		return false;
 	memcpy(path + length, SUFFIX, sizeof SUFFIX);
-	return after_name(path) != NULL;
+	return after_name(path) != NULL || is_sender_log(path);
 }
 
 static bool call_fails(const char *control)
@@ -120,8 +131,8 @@ static void record_undo(const char *path, int fd, size_t n, off64_t offset)
 	r->file_size = file.st_size;
 	r->offset = offset;
 	r->length = (int64_t)n;
-	if (read_at(fd, r->bytes, n, offset) < 0 ||
-	    write(undo, r, sizeof *r + n) < 0)
+	if ((offset < file.st_size && read_at(fd, r->bytes, n, offset) < 0) ||
+	    syscall(SYS_write, undo, r, sizeof *r + n) < 0)
 		abort();
 	free(r);
 	close(undo);
@@ -193,7 +204,7 @@ ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
 {
 	char path[PATH_MAX];
 
-	if (undo_path(fd, path) &&
+	if (undo_path(fd, path) && !is_sender_log(path) &&
 	    (call_fails("disk.read") || is_bad_sector(path, nbytes, offset) ||
 	     is_bad_tail(path, offset + (off64_t)nbytes)))
 		return -1;
@@ -224,6 +235,17 @@ int rename(const char *old, const char *new)
 	if (after_name(old) != NULL && call_fails("disk.rename"))
 		return -1;
 	return renameat(AT_FDCWD, old, AT_FDCWD, new);
+}
+
+/* The records of a replaced log do not apply to the new one. */
+int renameat(int oldfd, const char *old, int newfd, const char *new)
+{
+	char undo[PATH_MAX];
+
+	snprintf(undo, sizeof undo, "%s" SUFFIX, new);
+	if (strncmp(new, "sender-", 7) == 0)
+		unlinkat(newfd, undo, 0);
+	return renameat2(oldfd, old, newfd, new, 0);
 }
 
 static void trace_write(const char *path, size_t n, off_t offset)
@@ -263,28 +285,66 @@ ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
 	return pwritev(fd, &(struct iovec){ (void *)buf, n }, 1, (off_t)offset);
 }
 
-static void delay_sync(void)
+static void crash_at(const char *control, const void *line, size_t n)
 {
+	if (memmem(line, n, strchr(control, '.') + 1, 4) != NULL &&
+	    access(control, F_OK) == 0)
+		raise(SIGKILL);
+}
+
+/* A sender's log is only appended to. */
+ssize_t write(int fd, const void *buf, size_t n)
+{
+	char path[PATH_MAX];
+	ssize_t written;
+
+	if (!undo_path(fd, path) || !is_sender_log(path))
+		return syscall(SYS_write, fd, buf, n);
+	crash_at("disk.done", buf, n);
+	written = pwrite64(fd, buf, n, lseek(fd, 0, SEEK_END));
+	crash_at("disk.pending", buf, n);
+	return written;
+}
+
+static void delay_sync(const char *path)
+{
+	char stall[PATH_MAX + 1];
 	struct stat delay;
 
+	snprintf(stall, sizeof stall, "%.*s.stall",
+		 (int)(strlen(path) - strlen(SUFFIX)), path);
+	while (access(stall, F_OK) == 0)
+		usleep(10000);
 	if (stat("disk.slow", &delay) == 0)
 		usleep((useconds_t)delay.st_size * 1000);
+}
+
+/* Other threads must not add a record that this sync does not cover. */
+static int sync_records(const char *path, int fd)
+{
+	bool records = access("disk.volatile", F_OK) == 0;
+	int result;
+
+	if (records)
+		pthread_mutex_lock(&undo_lock);
+	result = (int)syscall(SYS_fsync, fd);
+	if (result == 0)
+		unlink(path);
+	if (records)
+		pthread_mutex_unlock(&undo_lock);
+	return result;
 }
 
 int fsync(int fd)
 {
 	char path[PATH_MAX];
-	bool is_journal = undo_path(fd, path);
 
-	if (is_journal)
-		delay_sync();
-	if (is_journal && call_fails("disk.sync"))
+	if (!undo_path(fd, path))
+		return (int)syscall(SYS_fsync, fd);
+	delay_sync(path);
+	if (call_fails("disk.sync"))
 		return fail_sync(path, fd);
-	if ((is_journal && disk_fails()) || syscall(SYS_fsync, fd) != 0)
-		return -1;
-	if (is_journal)
-		unlink(path);
-	return 0;
+	return disk_fails() ? -1 : sync_records(path, fd);
 }
 
 int fdatasync(int fildes)
