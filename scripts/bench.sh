@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs what is missing, builds, and measures how fast it is, in turns with
 # programs that do nothing but move bytes (tests/bench), and with a NATS broker
-# if there is one. The library rows also use libnats (with openssl) and zenoh-c 1.x
-# where pkg-config finds them, and the values rows use etcd if it is in PATH.
+# if there is one. The library, query and numbered rows also use libnats (with openssl),
+# and the library rows zenoh-c 1.x, where pkg-config finds them. The values rows use
+# etcd if it is in PATH.
 # The files, shops, updates and deploy rows need root, and compare with rsync and
 # ansible-core if these and sshd are installed.
 #

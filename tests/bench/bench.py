@@ -30,6 +30,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import calls
 import deployment
 import distribution
 import durable
@@ -51,6 +52,7 @@ from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
+          "query": calls.query, "numbered": calls.numbered,
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "updates": updates.updates, **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}

@@ -88,6 +88,16 @@ def test_the_values_rows_need_no_reference(monkeypatch, tmp_path):
 
 
 @pytest.mark.slow
+def test_the_rows_of_calls_need_no_reference(monkeypatch, tmp_path):
+    monkeypatch.setattr(bench.calls, "NATS_SERVER", None)
+    monkeypatch.setattr(bench.calls, "require_disk", lambda _: None)
+    table, raw = bench.run(bench.options(
+        ["--bin", str(daemons.BIN), "--quick", "--only", "query,numbered",
+         "--base", str(free_base(8) + 1), "--out", str(tmp_path)]))
+    assert raw["failures"] == [] and [row.value > 0 for row in table] == [True] * 4
+
+
+@pytest.mark.slow
 def test_the_traffic_rows_count_at_least_the_news(tmp_path):
     if not bench.wire_bytes.has_namespaces():
         pytest.skip("needs a network namespace")
