@@ -11,13 +11,13 @@ CLASSES = {node.name: node.body for node in MODULE.body if isinstance(node, ast.
 
 
 def test_every_call_is_named():
-    calls = {node.name for node in CLASSES["Peer"] + CLASSES["AsyncPeer"]
+    calls = {node.name for node in CLASSES["Peer"] + CLASSES["AsyncPeer"] + CLASSES["Query"]
              if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))}
     assert {name for name in calls
             if not name.startswith("_") and not re.search(rf"[`.]{name}\(", PAGE)} == set()
 
 
 def test_events_are_shown_with_their_fields():
-    for name in ("Message", "Lost", "Member", "Value"):
+    for name in ("Message", "Lost", "Member", "Value", "Sent", "Result", "Results"):
         fields = [node.target.id for node in CLASSES[name] if isinstance(node, ast.AnnAssign)]
         assert f"`{name}({', '.join(fields)})`" in PAGE

@@ -31,6 +31,7 @@ NOT_RUN = {
     "README.md": {
         "./scripts/demo.sh ": "installs packages",
         "seed   ": "is a diagram",
+        "import seedpeer": "needs the network of the tour, whose test runs it",
         "$ cat site.target": "is the first recipe of docs/rollouts.md",
         "$ seedpeer-deploy push site.target ": "is the first recipe of docs/rollouts.md",
     },
@@ -160,6 +161,9 @@ def test_the_tour_of_the_readme_works_in_the_order_printed(net):
             assert status == 0, f"{command}: {output}"
             assert not printed or output == printed.strip(), command
         assert (net.directory / "bin/copy.ini").read_text() == net.config.read_text()
+        program, = (text for text in Document("README.md").blocks if text.startswith("import "))
+        assert run(f"PYTHONPATH='{daemons.BIN}/lib' python3 -c '{program}'") == (
+            0, "3 of 3 members confirmed")
         assert run("./scripts/network.sh down")[0] == 0
         assert run("scripts/network.sh status") == (3, "The network is not up.")
     finally:
@@ -462,7 +466,7 @@ def three(net):
 @pytest.mark.slow
 @pytest.mark.parametrize("page", ["delivery", "library", "local", "queries", "topics"])
 def test_the_first_example_prints_what_the_page_shows(net, three, reader, page):
-    block = Document(f"docs/{page}.md").blocks[0]
+    block = next(text for text in Document(f"docs/{page}.md").blocks if text.startswith("$ "))
     steps = re.findall(r"^[$] (.*)\n?((?:[^$].*\n?)*)", block, re.M)
     assert steps[-1][1]
     for command, shown in steps:
