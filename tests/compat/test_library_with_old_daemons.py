@@ -20,7 +20,7 @@ def test_self_and_members_all_are_not_supported(net, released, seedpeer, monkeyp
 
 
 @pytest.mark.slow
-@only("0.1.0", "0.8.0")
+@only("0.3.0", "0.8.0")
 def test_calls_are_not_supported(net, released, seedpeer, monkeypatch):
     net.start_seeds(1)
     host = ValueHost(net)

@@ -224,7 +224,9 @@ static enum rpc_status prepare(struct rpc_call *c, struct sender *s)
 }
 
 /* Runs under publish_mu, before the journal commits the message. It syncs only
- * with `sync = always`, where each publisher holds that lock for a sync. */
+ * with `sync = always`, where each publisher holds that lock for a sync. If
+ * that fails, the message still goes out: the line must not name another one.
+ */
 static bool note_pending(void *sender, const struct range *numbers,
 			 uint64_t journal)
 {

@@ -44,7 +44,8 @@ static void check_command(const struct check *k, const char *section,
 
 	if (command_split(text, &command) != ERR_OK)
 		return;
-	if (strcmp(section, "queries") == 0 && config_query_socket(&command) != NULL)
+	if (strcmp(section, "queries") == 0 &&
+	    config_query_socket(&command) != NULL)
 		check_socket(k, key, config_query_socket(&command));
 	else if (!is_below(command.argv[0], k->skipped) &&
 		 !program_can_start(command.argv[0], &k->launcher, &why))

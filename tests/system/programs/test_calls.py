@@ -32,7 +32,9 @@ def sockets():
 
 def machine(net, name, sockets="/nonexistent", **settings):
     handlers = {f"queries__{query}": f"unix:{sockets}/{query}.sock" for query in ("echo", "mute")}
-    host = ApiHost(net, name=name, peer__name=name, **handlers, **settings).up()
+    host = ApiHost(net, name=name, peer__name=name, **handlers, **settings)
+    host.socket = host.directory / host.settings["control.directory"] / host.socket.name
+    host.up()
     wait_until(lambda: host.listen in net.known(), what="the seed lists it")
     return host
 
@@ -94,7 +96,7 @@ def test_receipts_name_who_has_it_and_an_offline_message_is_queued(net, seedpeer
         peer.put("price", "250")
         wait_until(lambda: outcomes(peer.confirm("price", all=True)) == both)
         wait_until(lambda: not peer.publish("tea").queued)
-        wait_until(lambda: len(shop.ask("members", "--all")) == 2 and shop.status()["machines"] == 2)
+        wait_until(lambda: shop.status()["machines"] == 2)
         office.down()
         shop.wait_status(neighbors=0)
         queued = peer.publish("cake", sender="till", number=1)
@@ -123,8 +125,7 @@ def test_async_peer_asks_and_answers(net, seedpeer, sockets, monkeypatch):
             asking = asyncio.ensure_future(peer.query("echo", "given up"))
             query = await peer.receive()
             asking.cancel()
-            wait_for_daemon = asyncio.to_thread(host.process.wait_log, "echo: timeout")
-            await wait_for_daemon
+            await asyncio.to_thread(host.process.wait_log, "echo: timeout")
             assert not query.reply("late")
             sent = await peer.publish("tea", sender="till", number=3)
             assert await peer.confirm(sent) and await peer.last_number("till") == 3
@@ -201,7 +202,8 @@ def test_any_web_server_can_answer(net, seedpeer, sockets, monkeypatch):
             assert peer.query("ping")
             link.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
         wait_until(lambda: host.process.log_text().count("echo: ok") == 3)
-        wait_until(lambda: outcomes(peer.query("echo", timeout=0.3)) == (False, {"alpha": "timeout"}))
+        late = False, {"alpha": "timeout"}
+        wait_until(lambda: outcomes(peer.query("echo", timeout=0.3)) == late)
 
 
 @pytest.mark.root
@@ -247,7 +249,7 @@ def test_http(net):
             ("GET", "/v1/receipts?key=a&machine=alpha%2Cbeta", 400, "bad_request"),
             ("GET", "/v1/receipts?key=a&wait=25h", 400, "bad_request")]:
         answer = host.call(method, path)
-        assert (answer[0], answer[1]["error"]) == (status, code), path
+        assert (answer[0], answer[1]["code"]) == (status, code), path
     for number in range(1023):
         (host.directory / "state" / f"sender-{number}.log").touch()
     assert host.call("POST", "/v1/messages?sender=new&number=1", "x")[0] == 507

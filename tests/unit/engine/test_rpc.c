@@ -95,9 +95,10 @@ TEST(a_selection_is_never_cut_short)
 
 static void add_entry(struct buf *log, uint64_t number, bool pending)
 {
-	struct sender_entry e = { number,
-				  { .run.incarnation = 5, number + 100, 0 },
-				  hash_of(&number, sizeof number) };
+	struct sender_entry e = { .number = number,
+				  .message.run.incarnation = 5,
+				  .message.first = number + 100,
+				  .digest = hash_of(&number, sizeof number) };
 
 	assert_true(addr_parse("192.0.2.7:4000", 14, &e.message.run.addr));
 	sender_log_add(log, &e, pending);
@@ -171,7 +172,9 @@ TEST(a_pending_message_is_given_up_only_when_nobody_can_know_better)
 		enum sender_verdict verdict;
 	} rows[] = {
 		{ FATE_HELD, false, false, false, true, SENDER_PUBLISHED },
-		{ FATE_WANTED, true, false, true, true, SENDER_PUBLISHED },
+		{ FATE_WANTED, true, true, true, false, SENDER_WAIT },
+		{ FATE_WANTED, false, false, true, false,
+		  SENDER_NOT_PUBLISHED },
 		{ FATE_GONE, false, false, true, false, SENDER_PUBLISHED },
 		{ FATE_UNKNOWN, true, true, false, false, SENDER_WAIT },
 		{ FATE_UNKNOWN, true, false, true, false, SENDER_WAIT },
