@@ -24,13 +24,17 @@ static size_t count(const char *text, const char *word)
 	return n;
 }
 
-/* Each line selects exactly one name. */
+/* Each line after the third selects exactly one name. */
 static void try_call(char *text)
 {
-	size_t machines = count(text, "\nmachine="),
-	       tags = count(text, "\ntag=");
+	const char *rest = text + strcspn(text, "\n");
+	size_t machines, tags;
 	struct rpc_request q;
 
+	for (int i = 0; i < 2 && *rest != '\0'; i++)
+		rest += 1 + strcspn(rest + 1, "\n");
+	machines = count(rest, "\nmachine=");
+	tags = count(rest, "\ntag=");
 	if (rpc_request_parse(text, &q) != NULL)
 		return;
 	assert_int_equal(count(q.machines, ",") + (*q.machines != '\0'),

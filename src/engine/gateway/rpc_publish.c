@@ -2,6 +2,7 @@
 
 #include "engine/gateway/acks.h"
 #include "engine/member/hub/hub.h"
+#include "engine/values/machines.h"
 #include "io/os/clock.h"
 #include "wire/record.h"
 
@@ -62,17 +63,27 @@ void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 	}
 }
 
+/* A daemon that the seeds list alone acknowledges its own messages, but they
+ * still wait for any other machine that it knows. So without a neighbor, a
+ * message counts as queued unless this is the only machine. */
+static bool is_queued(struct member *me, const struct range *sent, bool unsaved)
+{
+	struct outlook node = hub_outlook(me->hub);
+
+	if (!node.kept)
+		return !node.single || machines_count(me) > 1;
+	if (!identity_equal(&sent->run, &node.self))
+		return node.unacked > 0;
+	return sent->last > node.taken || (node.outage && !unsaved);
+}
+
 enum rpc_status rpc_describe(struct rpc_call *c, const struct range *sent,
 			     const struct hash *id)
 {
 	struct member *me = c->client.me;
-	struct outlook node = hub_outlook(me->hub);
 	bool unsaved = journal_state(me->journal).failing;
 	bool clock_off = c->request->ttl_ms != 0 && hub_clock_is_off(me->hub);
-	bool queued =
-		identity_equal(&sent->run, &node.self)
-			? sent->last > node.taken || (node.outage && !unsaved)
-			: node.unacked > 0 && !node.single;
+	bool queued = is_queued(me, sent, unsaved);
 
 	if (id != NULL)
 		buf_fmt(&c->lines, "{\"id\":\"%s\",", hash_text(*id).s);
