@@ -48,7 +48,7 @@ foreign() {
 check() {
 	local build=$1 source=$2 file object own pattern symbols symbol bad=0
 	local objects=()
-	for file in "$source"/{base,config,wire,core,core/*,core/gossip/store}/*.c; do
+	for file in "$source"/{base,config,wire,core,core/*,core/gossip/*}/*.c; do
 		[ -e "$file" ] || continue
 		object=${file#"$source/"}
 		object=${object%.c}.o

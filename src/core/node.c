@@ -1,5 +1,10 @@
 #include "core/node.h"
 
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/store/retention.h"
 #include "core/node_parts.h"
 
 #include <stdlib.h>
@@ -60,7 +65,7 @@ struct node *node_new(const struct node_options *o)
 	n->m.registration.renew_ms = NEVER_MS;
 	known_init(&n->m.known, o);
 	gossip_init(&s);
-	if (!overlay_init(&s) || !runs_resume(&s, o) ||
+	if (!overlay_init(&s) || !run_records_resume(&s, o) ||
 	    (o->values && (n->x == NULL || n->expected == NULL))) {
 		node_free(n);
 		return NULL;
@@ -132,9 +137,9 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 	case MSG_LIVELINESS_REPLY:
 		if (!liveness_on_reply(s, slot, &m->liveliness_reply))
 			break;
-		if (summary_on_ping_reply(s, slot))
+		if (checksums_on_ping_reply(s, slot))
 			have_walk_on(s, slot);
-		audit_answered(s, slot);
+		gap_audit_answered(s, slot);
 		sync_answered(s, slot);
 		exchange_link_answered(s, slot);
 		break;
@@ -156,13 +161,13 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		overlay_on_bye(s, slot, m->bye.reason);
 		break;
 	case MSG_HAVE:
-		clash_on_ages(s, slot, &m->have.ages);
-		dating_on_have(s, slot, &m->have);
-		announced_on_have(s, slot, &m->have);
-		if (summary_on_have(s, slot, &m->have))
+		identity_reuse_on_ages(s, slot, &m->have.ages);
+		ages_on_have(s, slot, &m->have);
+		have_receive(s, slot, &m->have);
+		if (checksums_on_have(s, slot, &m->have))
 			have_walk_on(s, slot);
 		sync_on_have(s, slot, &m->have.ranges);
-		missed_on_have(s, slot, &m->have);
+		evicted_runs_on_have(s, slot, &m->have);
 		break;
 	case MSG_GRAFT:
 		tree_on_graft(s, slot, &m->graft);
@@ -208,7 +213,7 @@ static void on_frame(struct step *s, const struct event *ev)
 	else if (linked)
 		on_control(s, ev->link, ev->control);
 	else if (ev->control->type == MSG_HAVE)
-		dating_on_have(s, LINK_NONE, &ev->control->have);
+		ages_on_have(s, LINK_NONE, &ev->control->have);
 }
 
 static void on_down(struct step *s, uint8_t slot, enum down_cause cause)
@@ -282,7 +287,7 @@ static void on_request_of_user(struct step *s, const struct event *ev)
 		restore_step(s, ev->restore);
 		break;
 	case EV_SUBSCRIBE:
-		dating_subscribe(s, ev->since_ms);
+		ages_subscribe(s, ev->since_ms);
 		break;
 	case EV_FIND:
 		find_begin(s, &ev->find);
@@ -367,8 +372,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 	effects_clear(out);
 	switch (ev->kind) {
 	case EV_START:
-		dating_subscribe(&s, now_ms);
-		n->g.owed.started = true;
+		ages_subscribe(&s, now_ms);
+		n->g.guarantee.started = true;
 		liveness_start(&s);
 		outage_start(&s, knows_direct(&n->m.known));
 		overlay_ask_seeds(&s, ROUND_JOIN);
@@ -467,7 +472,7 @@ struct node_stats node_stats(const struct node *n)
 
 	stats.store_messages = n->g.store.count;
 	stats.store_bytes = n->g.store.bytes;
-	stats.current = n->g.missed.look_ms == NEVER_MS &&
+	stats.current = n->g.evicted_runs.look_ms == NEVER_MS &&
 			wants_next(&n->g.wants) == NULL;
 	stats.auditing = n->g.audit.runs != NULL;
 	return stats;
@@ -511,7 +516,7 @@ void node_view(struct node *n, int64_t now_ms, const struct msg_look *m,
 {
 	struct step s = look_at(n, now_ms);
 
-	look_view(&s, m, peers, out);
+	trace_view(&s, m, peers, out);
 	out->says_value = m->names_value && s.x != NULL;
 	out->has_value = out->says_value &&
 			 table_has(&s.x->table, m->key, m->version, &m->id);

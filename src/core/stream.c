@@ -1,5 +1,6 @@
 #include "core/stream.h"
 
+#include "core/gossip/loss_reports/loss_reports.h"
 #include "core/node_parts.h"
 
 #define READ_BYTES 65536
@@ -10,24 +11,24 @@ struct outlook node_outlook(const struct node *n)
 {
 	const struct gossip *g = &n->g;
 	const struct stored *next = g->store.unsaved.next;
-	bool looked = g->missed.look_ms == NEVER_MS;
-	struct outlook o = { .self = *own_run(&n->n),
-			     .end = g->store.arrived,
-			     .end_bytes = g->store.arrived_bytes,
-			     .unsaved = next != NULL ? next->place
-						     : g->store.arrived + 1,
-			     .revision = g->store.urgent,
-			     .published = n->n.stats.published,
-			     .taken = g->taken,
-			     .asked = g->sync_seq,
-			     .linked = n->n.up != 0,
-			     .kept = links_keepers(&n->n) != 0,
-			     .single = g->single,
-			     .outage = g->outage.state == OUTAGE_CUT_OFF &&
-				       !g->single,
-			     .unacked = g->store.unacked,
-			     .unacked_bytes = g->store.unacked_bytes,
-			     .told = looked || g->missed.told };
+	bool looked = g->evicted_runs.look_ms == NEVER_MS;
+	struct outlook o = {
+		.self = *own_run(&n->n),
+		.end = g->store.arrived,
+		.end_bytes = g->store.arrived_bytes,
+		.unsaved = next != NULL ? next->place : g->store.arrived + 1,
+		.revision = g->store.urgent,
+		.published = n->n.stats.published,
+		.taken = g->taken,
+		.asked = g->sync_seq,
+		.linked = n->n.up != 0,
+		.kept = links_keepers(&n->n) != 0,
+		.single = g->single,
+		.outage = g->outage.state == OUTAGE_CUT_OFF && !g->single,
+		.unacked = g->store.unacked,
+		.unacked_bytes = g->store.unacked_bytes,
+		.told = looked || g->evicted_runs.told
+	};
 
 	o.unsaved = MIN(o.unsaved, g->store.unsaved.writing);
 	if (!g->store.unsaved.enabled && g->syncing)
@@ -40,7 +41,7 @@ struct outlook node_outlook(const struct node *n)
 		o.near_daemon |= l->up && (l->keeper_hops > 0 ||
 					   !(l->standby || l->transient));
 	}
-	o.informed = looked && o.linked && g->unnoted == 0;
+	o.informed = looked && o.linked && g->backlogged == 0;
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		o.informed &= !n->n.links[i].up || !g->links[i].telling;
 	o.current = o.informed && wants_next(&g->wants) == NULL;
@@ -59,7 +60,7 @@ static void put_gaps(const struct gossip *g, const struct cursor *c,
 		v.last = gone.last;
 		absent = ranges_cut(&r->absent, &v);
 		e.evicted = !absent && c->begun;
-		e.claim = owed_claim(
+		e.claim = guarantee_claim(
 			g, r, absent ? since_ms - c->earlier_ms : since_ms, &v);
 		e.range = (struct range){ r->id, v.first, v.last };
 		c->put(c->ctx, &e);
@@ -102,7 +103,7 @@ static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
 		return false;
 	return (c->fresh && !c->begun) ||
 	       (g->taken_since == 0 &&
-		head <= owed_start(g, r, c->since_ms - c->earlier_ms) &&
+		head <= guarantee_start(g, r, c->since_ms - c->earlier_ms) &&
 		!ranges_gap(&r->absent, 1, head, &v));
 }
 
@@ -112,7 +113,7 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 		       const struct origin *r)
 {
 	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
-	uint64_t skipped = c->skips ? owed_start(g, r, since_ms) : 0;
+	uint64_t skipped = c->skips ? guarantee_start(g, r, since_ms) : 0;
 	bool irrelevant = is_irrelevant(g, c, r);
 	struct span missing;
 
@@ -156,7 +157,7 @@ static void survey(const struct gossip *g, struct cursor *c)
 	const struct origin *first = g->store.revised, *r = first;
 
 	if (g->retired_loss > larger(c->revision, c->followed) ||
-	    g->missed.revision > c->revision) {
+	    g->evicted_runs.revision > c->revision) {
 		fall_behind(c); /* a loss that no record describes */
 		c->behind_ms = INT64_MIN;
 	}
@@ -339,7 +340,7 @@ static bool wants_history(struct gossip *g, bool *withheld)
 			return true;
 		*withheld = true;
 	}
-	return g->unnoted != 0 && !*withheld;
+	return g->backlogged != 0 && !*withheld;
 }
 
 /* Updates c->awaits. Unlike `current`, it does not depend on live messages. */
@@ -370,7 +371,7 @@ static void watch_history(struct node *n, int64_t now_ms, struct cursor *c)
 	c->offered = offered;
 	c->awaits = !c->alone && (pending || c->cut_off);
 	c->fetched = !c->awaits && !offered && heard &&
-		     n->g.missed.look_ms == NEVER_MS;
+		     n->g.evicted_runs.look_ms == NEVER_MS;
 }
 
 bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
@@ -410,8 +411,9 @@ static void follow_entry(struct gossip *g, struct cursor *c,
 	if (r != NULL && origin_before(r) != NULL &&
 	    origin_before(r)->revision > c->revision)
 		put_expected(c, origin_before(r), 0);
-	if (r != NULL && c->skips && v->first <= owed_start(g, r, c->since_ms))
-		put_skipped(c, r, owed_start(g, r, c->since_ms));
+	if (r != NULL && c->skips &&
+	    v->first <= guarantee_start(g, r, c->since_ms))
+		put_skipped(c, r, guarantee_start(g, r, c->since_ms));
 	put_entry(g, now_ms, c, v, now_ms);
 }
 

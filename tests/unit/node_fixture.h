@@ -10,6 +10,9 @@
 #include "scarce.h"
 #include "test.h"
 
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/store/retention.h"
 #include "core/node_parts.h"
 #include "wire/codec.h"
 

@@ -171,7 +171,7 @@ static void pass_on(struct ledger *l, struct track *t,
 /* --- entering events --- */
 
 /* Returns whether the consumer must be told of the gap. The source has applied
- * the rule of owed.c. In addition, a hole in history that the consumer has
+ * the rule of guarantee.c. In addition, a hole in history that the consumer has
  * begun to read is reported if the consumer was slow, has resumed, or expects
  * order. Sources before 0.3.0 know no ages, so for them only the beginning of a
  * run can be history. */

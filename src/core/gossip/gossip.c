@@ -3,6 +3,12 @@
  * others, pull.c fetches what is missing. */
 #include "core/gossip/gossip.h"
 
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/store/retention.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,7 +27,8 @@ void gossip_init(struct step *s)
 	wants_init(&g->wants,
 		   c->runs_max < WANTS_MAX ? (uint32_t)c->runs_max : WANTS_MAX,
 		   secret);
-	g->flush_ms = g->owed.since_ms = g->owed.earliest_ms = NEVER_MS;
+	g->flush_ms = g->guarantee.since_ms = g->guarantee.earliest_ms =
+		NEVER_MS;
 	g->probe_ms = NEVER_MS;
 	g->settling.read_to = UINT64_MAX;
 	g->retired_ms = INT64_MIN;
@@ -40,7 +47,7 @@ void gossip_free(struct step *s)
 	origins_free(&g->origins);
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		free(s->g->links[i].answers.v);
-		unnoted_forget_link(s, i);
+		want_backlog_forget_link(s, i);
 	}
 }
 
@@ -74,7 +81,7 @@ static bool take(struct step *s, struct origin *r, const struct slice *v,
 	if (closed.first != 0)
 		pull_lost(s, r, closed.first, closed.last);
 	settled_make_room(s, v);
-	stale_make_room(s, v);
+	evict_by_age(s, v);
 	/* What others cannot get from us might be lost to them. */
 	if (store_put(&g->store, v, r, &came) == ERR_NOMEM &&
 	    ranges_remove(&r->covered, v->first, v->last) == ERR_OK)
@@ -134,14 +141,14 @@ static bool publish(struct step *s, const struct slice *v, uint8_t flags)
 	const struct hash128 *hashes = hash_bodies(s, v);
 
 	if (r != NULL && r->covered.n == 0 && v->first > 1)
-		dating_renamed(s, r, v->first - 1);
+		ages_renamed(s, r, v->first - 1);
 	if (r == NULL || hashes == NULL || !take(s, r, v, LINK_NONE, 0))
 		return false;
 	dedup_add(&s->g->dedup, hashes, slice_count(v));
-	dating_took(s, r, v, true);
+	ages_took(s, r, v, true);
 	n->stats.published += slice_count(v);
 	sync_queued(s, spread(s, r, v, &way), v);
-	custody_watch(s, r);
+	resend_queue_watch(s, r);
 	if (s->g->single)
 		sync_pump(s);
 	return true;
@@ -178,7 +185,7 @@ void gossip_on_publish(struct step *s, const struct slice *v)
 static void deliver(struct step *s, struct origin *r, struct slice v,
 		    const struct pulled *p)
 {
-	if (p->history && !s->g->owed.takes_over && !r->dated &&
+	if (p->history && !s->g->guarantee.takes_over && !r->dated &&
 	    r->live_from == 0 && s->now < s->g->history_ms) {
 		r->start = larger(r->start, v.last);
 		store_revise(&s->g->store, r);
@@ -246,7 +253,7 @@ static void on_covered(struct step *s, struct origin *r, uint8_t slot,
 	if (r != NULL && !cut_to_copies(r, v)) {
 		v->last = v->first;
 		s->n->stats.conflicts++;
-		clash_on_conflict(s, r, v->first);
+		identity_reuse_on_conflict(s, r, v->first);
 		return;
 	}
 	drop_duplicates(s, slot, v, flags);
@@ -262,7 +269,7 @@ static void not_taken(struct step *s, uint8_t slot, const struct slice *v)
 	struct range r = range_of(v);
 
 	s->n->stats.starved += slice_count(v);
-	unnoted_add(s, slot, &r, false);
+	want_backlog_add(s, slot, &r, false);
 }
 
 /* Returns the links that probably have these bulky messages: their publisher's
@@ -306,9 +313,9 @@ static bool on_news(struct step *s, struct origin *r, uint8_t slot,
 			n->links[slot].standby || n->links[slot].transient;
 	p = pull_took(s, slot, v);
 	live = !recovery || p.graft; /* said now, not before we came */
-	dating_took(s, r, v,
-		    (live && v->first == 1) ||
-			    (s->g->owed.links & link_bit(slot)) != 0);
+	ages_took(s, r, v,
+		  (live && v->first == 1) ||
+			  (s->g->guarantee.links & link_bit(slot)) != 0);
 	deliver(s, r, *v, &p);
 	for (uint8_t i = 0; p.announced != 0 && i < LINK_SLOTS; i++)
 		if ((p.announced & link_bit(i)) != 0)
@@ -378,10 +385,10 @@ static bool begins_to_sign(const struct step *s, const struct origin *r,
 static void begin_anew(struct step *s, struct origin *r, const char *key)
 {
 	memcpy(r->key, key, SIGN_KEY_TEXT);
-	runs_drop_messages(s, r);
+	run_records_drop_messages(s, r);
 	origins_renew(&s->g->origins, r);
 	if (r->covered.n == 0)
-		runs_follow(s, r);
+		run_records_follow(s, r);
 }
 
 /* R18: what the origin never said. The neighbor holds that in the place of the
@@ -480,8 +487,8 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 	if (r != NULL && begins_to_sign(s, r, left.batch->key))
 		begin_anew(s, r, left.batch->key);
 	/* Also skipped ones: their sender counts on them being kept (R23). */
-	if (r != NULL && owed_reopen(r, left.first, left.last))
-		audit_watch(s, r);
+	if (r != NULL && guarantee_reopen(r, left.first, left.last))
+		gap_audit_watch(s, r);
 	deduplicate(s, slot, ev);
 }
 
@@ -492,7 +499,7 @@ void gossip_on_not_found(struct step *s, uint8_t slot,
 		find_denied(s, slot, &m->id);
 		return;
 	}
-	dating_denied(s, slot, &m->ranges);
+	ages_denied(s, slot, &m->ranges);
 	pull_on_not_found(s, slot, &m->ranges);
 }
 
@@ -504,18 +511,18 @@ void gossip_link_up(struct step *s, uint8_t slot)
 		.lazy_until = s->now,
 		.asked_ms = NEVER_ASKED_MS,
 		.again_ms = NEVER_ASKED_MS,
-		.unnoted = { .tried_ms = NEVER_ASKED_MS },
+		.backlog = { .tried_ms = NEVER_ASKED_MS },
 		.have_ms = NEVER_ASKED_MS,
 		.told_ms = NEVER_ASKED_MS,
 		.fed_ms = NEVER_ASKED_MS,
 	};
 	if (s->n->links[slot].ages)
-		s->g->owed.links |= link_bit(slot);
+		s->g->guarantee.links |= link_bit(slot);
 	if (!s->n->links[slot].transient)
 		sync_set_single(s, false);
-	audit_link_up(s, slot);
+	gap_audit_link_up(s, slot);
 	s->g->links[slot].early = s->now - s->g->audit.linked_ms < EARLY_MS;
-	missed_link_up(s);
+	evicted_runs_link_up(s);
 	tree_link_up(s, slot);
 	pull_link_up(s);
 	have_walk(s, slot);
@@ -526,10 +533,10 @@ void gossip_link_down(struct step *s, uint8_t slot)
 {
 	s->g->behind = (link_set)(s->g->behind & ~link_bit(slot));
 	s->g->lazy = (link_set)(s->g->lazy & ~link_bit(slot));
-	s->g->owed.links &= (link_set)~link_bit(slot);
-	audit_link_down(s, slot);
-	missed_link_down(s, slot);
-	unnoted_forget_link(s, slot);
+	s->g->guarantee.links &= (link_set)~link_bit(slot);
+	gap_audit_link_down(s, slot);
+	evicted_runs_link_down(s, slot);
+	want_backlog_forget_link(s, slot);
 	find_link_down(s, slot);
 	have_forget_link(s, slot);
 	settled_link_down(s, slot);
@@ -591,12 +598,12 @@ void gossip_tick(struct step *s)
 {
 	find_tick(s);
 	have_tick(s);
-	unnoted_tick(s);
+	want_backlog_tick(s);
 	pull_tick(s);
-	audit_tick(s);
-	missed_tick(s);
+	gap_audit_tick(s);
+	evicted_runs_tick(s);
 	sync_tick(s);
-	custody_tick(s);
+	resend_queue_tick(s);
 	if (s->g->outage.state == OUTAGE_ENDING &&
 	    s->now >= s->g->outage.look_ms) {
 		outage_tick(s);
@@ -609,15 +616,17 @@ int64_t gossip_deadline(const struct step *s)
 	const struct gossip *g = s->g;
 	int64_t due = earlier(g->flush_ms, pull_deadline(s));
 
-	due = earlier(earlier(due, g->probe_ms), audit_deadline(s));
+	due = earlier(earlier(due, g->probe_ms), gap_audit_deadline(s));
 	/* Asked after every batch: what is rare costs no more than a look. */
-	if (g->unnoted != 0)
-		due = earlier(due, unnoted_deadline(s));
-	if (g->custody.awaited != 0)
-		due = earlier(due, g->custody.due_ms);
+	if (g->backlogged != 0)
+		due = earlier(due, want_backlog_deadline(s));
+	if (g->resend.awaited != 0)
+		due = earlier(due, g->resend.due_ms);
 	if (g->outage.state == OUTAGE_ENDING)
 		due = earlier(due, g->outage.look_ms);
 	if (g->finding > 0)
 		due = earlier(due, find_deadline(s));
-	return g->missed.look_ms != 0 ? earlier(due, g->missed.look_ms) : due;
+	return g->evicted_runs.look_ms != 0
+		       ? earlier(due, g->evicted_runs.look_ms)
+		       : due;
 }

@@ -332,7 +332,7 @@ TEST(a_wrong_clock_makes_no_message_stale)
 
 	play(f, "0 sends a1");
 	restart_later(f, 9 * DAY_MS);
-	downtimes_add(&f->node->g.owed.downtimes, down);
+	downtimes_add(&f->node->g.guarantee.downtimes, down);
 	play(f, "0 sends b1-6");
 	assert_true(holds(f, 1, 1));
 	finish(f);

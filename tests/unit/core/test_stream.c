@@ -229,7 +229,7 @@ TEST(downtime_counts_toward_an_age_only_if_a_neighbor_proves_it)
 	struct gossip *g = &f->node->g;
 	struct identity run = other_run(1);
 
-	downtimes_add(&g->owed.downtimes,
+	downtimes_add(&g->guarantee.downtimes,
 		      (struct downtime){ START_MS - 9000, START_MS, 0 });
 	hear_expiring(f, 1);
 	timeline_add(&origins_find(&g->origins, &run)->timeline,

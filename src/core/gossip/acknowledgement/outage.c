@@ -1,8 +1,10 @@
 /* Keeps own messages queued while no seed's host can be reached, because the
  * neighbors that acknowledge them may be cut off too (R23). Afterwards a
  * neighbor outside normally fetches them, and a Look shows how far it has got.
- * custody.c pushes them only if it does not, so they cross the line once. */
-#include "core/gossip/gossip.h"
+ * resend_queue.c pushes them only if it does not, so they cross the line
+ * once. */
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 #define MARGIN_MS 90000 /* to cross a slow line, or to notice an outage */
 #define LOOK_MS 1000
@@ -70,7 +72,7 @@ static void requeue(struct step *s)
 	for (e = from; e != NULL; e = e->next)
 		if (e->run->own && e->v.first <= e->run->acked) {
 			store_requeue(t, e->run, e->v.first - 1);
-			custody_watch(s, e->run);
+			resend_queue_watch(s, e->run);
 		}
 }
 
@@ -119,7 +121,7 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 		/* A neighbor's report outlasts a brief return of the line. */
 		o->isolated = !is_bridged(s) || s->now < o->distrust_ms;
 		o->cut_ms = s->now - s->n->config->overlay.seed_timeout_ms;
-		s->g->custody.awaited = 0;
+		s->g->resend.awaited = 0;
 		if (links_witnesses(s->n) != 0)
 			requeue(s);
 	}
@@ -127,7 +129,7 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev, bool knows_direct)
 
 static bool has_backlog(const struct gossip *g)
 {
-	for (struct origin *r = g->custody.runs; r != NULL; r = r->custody_next)
+	for (struct origin *r = g->resend.runs; r != NULL; r = r->custody_next)
 		if (r->acked < (r->pinned ? g->outage.last_seq
 					  : ranges_newest(&r->held)))
 			return true;
@@ -137,7 +139,7 @@ static bool has_backlog(const struct gossip *g)
 /* Links without ages lead to releases that cannot answer the Look. */
 void outage_update(struct step *s)
 {
-	struct custody *c = &s->g->custody;
+	struct resend_queue *c = &s->g->resend;
 	struct outage *o = &s->g->outage;
 
 	if (!o->knows_direct && addr_is_relayed(&s->n->self.addr))
@@ -151,14 +153,14 @@ void outage_update(struct step *s)
 	c->holds = holds(s);
 	c->barred = c->holds ? (link_set)~outside_links(s) : 0;
 	if (c->holds && !o->stalled && s->g->store.unacked_bytes > BULKY_BYTES)
-		c->barred |= s->g->owed.links;
+		c->barred |= s->g->guarantee.links;
 }
 
 /* Asks about the oldest queued message. A View does not name its run, so each
  * link has one open Look at most. */
 static void look(struct step *s, uint8_t slot)
 {
-	const struct origin *r = s->g->custody.runs;
+	const struct origin *r = s->g->resend.runs;
 	struct feed *l = &s->g->links[slot];
 	struct span v;
 
@@ -174,7 +176,7 @@ static void look(struct step *s, uint8_t slot)
 
 void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m)
 {
-	struct origin *r = s->g->custody.runs;
+	struct origin *r = s->g->resend.runs;
 	struct feed *l = &s->g->links[slot];
 	int64_t asked_ms = l->look_ms;
 
@@ -184,12 +186,13 @@ void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m)
 	    (outside_links(s) & link_bit(slot)) == 0)
 		return;
 	if (m->through > r->acked) {
-		custody_release(s, r, MIN(m->through, ranges_newest(&r->held)));
+		resend_queue_release(s, r,
+				     MIN(m->through, ranges_newest(&r->held)));
 		outage_note_progress(s);
 	}
 	s->g->outage.stalled |= asked_ms - s->g->outage.progress_ms >= STALL_MS;
 	if (r->acked >= ranges_newest(&r->held)) {
-		custody_forget(s, r);
+		resend_queue_forget(s, r);
 		look(s, slot);
 	}
 }
@@ -208,6 +211,7 @@ void outage_tick(struct step *s)
 		outage_note_progress(s);
 	o->stalled |= s->now - o->progress_ms >= NO_VIEW_MS;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if ((outside & tree_usable(s) & s->g->owed.links & link_bit(i)) != 0)
+		if ((outside & tree_usable(s) & s->g->guarantee.links &
+		     link_bit(i)) != 0)
 			look(s, i);
 }

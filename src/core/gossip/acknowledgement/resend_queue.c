@@ -3,7 +3,8 @@
  * does not fetch them. They are therefore pushed, oldest first, and a ping
  * proves their arrival. sync.c does the same for the current run, except
  * after an outage (outage.c). */
-#include "core/gossip/gossip.h"
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 #include <utlist.h>
 
@@ -12,21 +13,21 @@
 #define ANSWER_MS INT64_C(2000)
 #define DOUBLINGS_MAX 10
 
-void custody_watch(struct step *s, struct origin *r)
+void resend_queue_watch(struct step *s, struct origin *r)
 {
 	if (r->own && r->custody_prev == NULL &&
 	    ranges_newest(&r->held) > r->acked)
-		DL_APPEND2(s->g->custody.runs, r, custody_prev, custody_next);
+		DL_APPEND2(s->g->resend.runs, r, custody_prev, custody_next);
 }
 
-void custody_forget(struct step *s, struct origin *r)
+void resend_queue_forget(struct step *s, struct origin *r)
 {
 	if (r->custody_prev != NULL)
-		DL_DELETE2(s->g->custody.runs, r, custody_prev, custody_next);
+		DL_DELETE2(s->g->resend.runs, r, custody_prev, custody_next);
 	r->custody_prev = NULL;
 }
 
-void custody_release(struct step *s, struct origin *r, uint64_t seq)
+void resend_queue_release(struct step *s, struct origin *r, uint64_t seq)
 {
 	store_acknowledge(&s->g->store, r, seq);
 	if (r->pinned)
@@ -38,10 +39,10 @@ void custody_release(struct step *s, struct origin *r, uint64_t seq)
 static link_set choose_link(const struct step *s, uint8_t *slot)
 {
 	link_set usable = tree_usable(s) & links_witnesses(s->n) &
-			  (link_set)~s->g->custody.barred;
+			  (link_set)~s->g->resend.barred;
 
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
-		*slot = (uint8_t)((s->g->custody.turn + i) % LINK_SLOTS);
+		*slot = (uint8_t)((s->g->resend.turn + i) % LINK_SLOTS);
 		if ((usable & link_bit(*slot)) != 0 &&
 		    !s->g->links[*slot].walk.active)
 			return link_bit(*slot);
@@ -60,10 +61,10 @@ static void push(struct step *s, link_set to, struct origin *r,
 			    larger(gossip_resend(s, to, r, &v, left), 1);
 }
 
-void custody_pump(struct step *s)
+void resend_queue_pump(struct step *s)
 {
 	struct budget left = { PUSH_MESSAGES, PUSH_BYTES };
-	struct custody *c = &s->g->custody;
+	struct resend_queue *c = &s->g->resend;
 	uint8_t slot;
 	link_set to;
 
@@ -75,7 +76,7 @@ void custody_pump(struct step *s)
 		next = r->custody_next;
 		r->pushed = r->acked;
 		if (ranges_newest(&r->held) <= r->acked)
-			custody_forget(s, r);
+			resend_queue_forget(s, r);
 		else if (to != 0 && (!r->pinned || c->holds))
 			push(s, to, r, &left);
 	}
@@ -90,9 +91,9 @@ void custody_pump(struct step *s)
 }
 
 /* Moves on to the next link, if there is one, when the answer is overdue. */
-void custody_tick(struct step *s)
+void resend_queue_tick(struct step *s)
 {
-	struct custody *c = &s->g->custody;
+	struct resend_queue *c = &s->g->resend;
 	uint8_t slot;
 
 	if (c->awaited == 0 || s->now < c->due_ms)
@@ -108,16 +109,16 @@ void custody_tick(struct step *s)
 	}
 	c->timeouts += c->timeouts < DOUBLINGS_MAX;
 	c->awaited = 0;
-	custody_pump(s);
+	resend_queue_pump(s);
 }
 
-void custody_answered(struct step *s, uint8_t slot)
+void resend_queue_answered(struct step *s, uint8_t slot)
 {
-	struct custody *c = &s->g->custody;
+	struct resend_queue *c = &s->g->resend;
 
 	if (c->awaited != link_bit(slot))
 		return;
 	c->awaited = 0;
 	for (struct origin *r = c->runs; r != NULL; r = r->custody_next)
-		custody_release(s, r, r->pushed);
+		resend_queue_release(s, r, r->pushed);
 }

@@ -6,7 +6,8 @@
  * Have, as it comes before a good-bye, that it holds what it names. What no
  * living link was sent (its takers are gone) is sent again to one that is
  * there, flagged as a recovery. So is what only late links were sent. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 #define RESEND_MESSAGES 256 /* then the answer is awaited */
 #define RESEND_BYTES 1048576
@@ -109,7 +110,7 @@ static void settle(struct step *s)
 
 	if (g->single)
 		g->taken = s->n->stats.published;
-	if (g->store.unacked == 0 || g->custody.holds)
+	if (g->store.unacked == 0 || g->resend.holds)
 		return;
 	own = origins_find(&g->origins, own_run(s->n));
 	if (own != NULL)
@@ -195,7 +196,7 @@ void sync_pump(struct step *s)
 
 	outage_update(s);
 	settle(s);
-	custody_pump(s);
+	resend_queue_pump(s);
 	if (!g->syncing)
 		return;
 	if (g->taken >= g->sync_seq) {
@@ -214,7 +215,7 @@ void sync_answered(struct step *s, uint8_t slot)
 	const struct span *p = &s->g->links[slot].pinged;
 
 	g->links[slot].late = false;
-	custody_answered(s, slot);
+	resend_queue_answered(s, slot);
 	if (covers(p, g->taken + 1) &&
 	    (links_witnesses(s->n) & link_bit(slot)) != 0)
 		g->taken = p->last;

@@ -3,7 +3,7 @@
  * itself, or when a virtual machine resumes twice from one snapshot. All peers
  * would drop the new messages as duplicates, or order them before older ones.
  */
-#include "core/gossip/gossip.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 #define SLACK_MS 100
 /* For this long after the first link, clocks cannot have drifted far. */
@@ -69,7 +69,7 @@ static void ask_for_proof(struct step *s, uint8_t slot, struct span suspects)
 static void check_own(struct step *s, uint8_t slot, const struct run_ages *a,
 		      uint64_t used)
 {
-	int64_t linked_ms = s->now - s->g->missed.begun_ms;
+	int64_t linked_ms = s->now - s->g->evicted_runs.begun_ms;
 	/* A neighbor that has left may return with wrong ages. */
 	bool early = linked_ms < EARLY_MS && s->g->settling.keep_until_ms == 0;
 	struct span v = { s->now < s->g->history_ms ? 1 : s->g->taken + 1,
@@ -85,7 +85,8 @@ static void check_own(struct step *s, uint8_t slot, const struct run_ages *a,
 		ask_for_proof(s, slot, v);
 }
 
-void clash_on_ages(struct step *s, uint8_t slot, const struct ages_list *list)
+void identity_reuse_on_ages(struct step *s, uint8_t slot,
+			    const struct ages_list *list)
 {
 	const struct identity own = *own_run(s->n);
 	const struct run_ages *same = NULL;
@@ -107,7 +108,8 @@ void clash_on_ages(struct step *s, uint8_t slot, const struct ages_list *list)
 		rename_run(s, used, (struct span){ 1, 0 });
 }
 
-bool clash_concerns(const struct step *s, uint8_t slot, const struct origin *r)
+bool identity_reuse_concerns(const struct step *s, uint8_t slot,
+			     const struct origin *r)
 {
 	const struct identity *id = &s->n->links[slot].info.id;
 
@@ -115,7 +117,8 @@ bool clash_concerns(const struct step *s, uint8_t slot, const struct origin *r)
 	       r->id.incarnation >= id->incarnation;
 }
 
-void clash_on_conflict(struct step *s, const struct origin *r, uint64_t seq)
+void identity_reuse_on_conflict(struct step *s, const struct origin *r,
+				uint64_t seq)
 {
 	if (r->pinned && seq == s->g->suspects.last)
 		rename_run(s, r->id.incarnation, s->g->suspects);

@@ -1,6 +1,6 @@
 /* Messages along links: which of them can take any, and how long it is
  * reasonable to wait for what comes by itself. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 #define ASK_RTTS 2 /* TO1 in round trips of the slowest link */
 

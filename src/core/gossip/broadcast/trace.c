@@ -1,6 +1,6 @@
 /* Answers a Look with this peer's neighbors, the route of the traced message,
  * and the range of messages that it has received from that one on. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 /* Returns the seq up to which `absent` may lack messages that never came: those
  * of an earlier record of the run, and those that a full set has dropped. */
@@ -45,8 +45,8 @@ static void view_message(const struct step *s, const struct msg_look *m,
 	out->from = held->came.from;
 }
 
-void look_view(const struct step *s, const struct msg_look *m,
-	       struct addr peers[LINK_SLOTS], struct msg_view *out)
+void trace_view(const struct step *s, const struct msg_look *m,
+		struct addr peers[LINK_SLOTS], struct msg_view *out)
 {
 	size_t count = 0;
 

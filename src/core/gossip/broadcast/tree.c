@@ -3,7 +3,7 @@
  *
  * Delivery does not depend on anything here: what a link is not sent, it is
  * told of (have.c) and fetches (pull.c). This decides the cost alone. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 #define ISLAND_MS 5000      /* a neighbor without neighbors counts after this */
 #define FEED_AGAIN_MS 1000  /* there may be 65,536 runs to go through */

@@ -1,20 +1,22 @@
 /* Builds the timeline of each run from its messages and from the ages that
  * neighbors send (R21). With catch_up = no, messages that are older than every
  * consumer are not fetched. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/store/retention.h"
 
 #define IN_FLIGHT_MS 1000 /* younger messages reach the neighbors anyway */
 #define RECENT_MS 10000   /* older ones have done so, or were relayed */
 
 /* --- catch_up = no --- */
 
-void dating_skip(struct step *s, struct origin *r, uint64_t last)
+void ages_skip(struct step *s, struct origin *r, uint64_t last)
 {
 	if (last <= r->skipped)
 		return;
 	for (struct span v = { 0, 0 };
 	     ranges_gap(&r->covered, v.last + 1, last, &v);)
-		owed_note_absent(s, r, v);
+		guarantee_note_absent(s, r, v);
 	if (ranges_add(&r->known, 1, last, NULL) != ERR_OK ||
 	    ranges_add(&r->covered, 1, last, NULL) != ERR_OK)
 		return;
@@ -31,20 +33,20 @@ static void unskip(struct step *s, struct origin *r, uint64_t start)
 	r->skipped = start;
 	if (r->gone == last)
 		r->gone = start;
-	owed_reopen(r, start + 1, last);
+	guarantee_reopen(r, start + 1, last);
 	for (a.link = 0; a.link < LINK_SLOTS; a.link++) {
 		struct range v = { r->id, start + 1, last };
 		unsigned looks = LOOKS;
 
 		if (s->n->links[a.link].up && !pull_announce(s, &v, &a, &looks))
-			unnoted_add(s, a.link, &v, false);
+			want_backlog_add(s, a.link, &v, false);
 	}
-	audit_watch(s, r);
+	gap_audit_watch(s, r);
 }
 
-void dating_subscribe(struct step *s, int64_t since_ms)
+void ages_subscribe(struct step *s, int64_t since_ms)
 {
-	struct owed *o = &s->g->owed;
+	struct guarantee *o = &s->g->guarantee;
 
 	if (!o->started && since_ms < o->since_ms)
 		o->since_ms = since_ms;
@@ -52,21 +54,20 @@ void dating_subscribe(struct step *s, int64_t since_ms)
 		return;
 	o->earliest_ms = since_ms;
 	for (struct origin *r = s->g->origins.table; r != NULL; r = r->hh.next)
-		if (owed_start(s->g, r, since_ms) < r->skipped)
-			unskip(s, r, owed_start(s->g, r, since_ms));
+		if (guarantee_start(s->g, r, since_ms) < r->skipped)
+			unskip(s, r, guarantee_start(s->g, r, since_ms));
 }
 
 /* --- expiry --- */
 
-void dating_cover(struct step *s, struct origin *r, struct span all,
-		  bool absent)
+void ages_cover(struct step *s, struct origin *r, struct span all, bool absent)
 {
 	for (struct span v = { 0, all.first - 1 };
 	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
 		if (ranges_insert(&r->covered, v.first, v.last) != ERR_OK)
 			return;
 		if (absent)
-			owed_note_absent(s, r, v);
+			guarantee_note_absent(s, r, v);
 		r->gone = larger(r->gone, v.last);
 		pull_forget(s, &r->id, v.first, v.last);
 		store_revise(&s->g->store, r);
@@ -82,8 +83,8 @@ static void confirm_expiry(struct step *s, struct origin *r, struct stamp age)
 	while (age.ms > s->n->config->store.max_age_ms &&
 	       ranges_overlap(&r->aged, 1, age.seq, &v) &&
 	       ranges_remove(&r->aged, v.first, v.last) == ERR_OK) {
-		(void)owed_reopen(r, v.first, v.last);
-		dating_cover(s, r, v, false);
+		(void)guarantee_reopen(r, v.first, v.last);
+		ages_cover(s, r, v, false);
 	}
 }
 
@@ -94,7 +95,7 @@ static void confirm_expiry(struct step *s, struct origin *r, struct stamp age)
  * knowing their age. */
 static bool may_date(const struct step *s, const struct origin *r)
 {
-	const struct owed *o = &s->g->owed;
+	const struct guarantee *o = &s->g->guarantee;
 
 	return !o->sends_only &&
 	       (!o->old_history || s->now > s->g->history_ms ||
@@ -113,8 +114,8 @@ static void add_predecessor(struct step *s, struct ages_out *out,
 		(void)ages_add(s, out, before);
 }
 
-void dating_took(struct step *s, struct origin *r, const struct slice *v,
-		 bool dates)
+void ages_took(struct step *s, struct origin *r, const struct slice *v,
+	       bool dates)
 {
 	struct ages_out out = { .to = s->n->up };
 
@@ -123,16 +124,16 @@ void dating_took(struct step *s, struct origin *r, const struct slice *v,
 	ages_send_ahead(s, r);
 	timeline_add(&r->timeline, (struct stamp){ v->last, s->now });
 	r->dated = r->dated || r->pinned || (dates && may_date(s, r));
-	audit_watch(s, r);
+	gap_audit_watch(s, r);
 }
 
-void dating_renamed(struct step *s, struct origin *r, uint64_t last)
+void ages_renamed(struct step *s, struct origin *r, uint64_t last)
 {
 	struct ages_out out = { .to = s->n->up };
 
 	if (ranges_add(&r->covered, 1, last, NULL) != ERR_OK)
 		return;
-	owed_note_absent(s, r, (struct span){ 1, last });
+	guarantee_note_absent(s, r, (struct span){ 1, last });
 	timeline_add(&r->timeline, (struct stamp){ last, -(int64_t)SEQ_MAX });
 	(void)ages_add(s, &out, r);
 	ages_flush(s, &out);
@@ -154,7 +155,8 @@ static struct origin *record_for(struct step *s, const struct run_ages *a)
 	r = origins_surplus(o);
 	if (r == NULL || r->held.n == 0)
 		return gossip_record(s, &a->run);
-	if (a->gone == 0 && s->now - a->stamps[0].ms >= s->g->owed.since_ms)
+	if (a->gone == 0 &&
+	    s->now - a->stamps[0].ms >= s->g->guarantee.since_ms)
 		return NULL;
 	if (head->seq <= a->gone &&
 	    timeline_head(&r->timeline).ms > s->now - head->ms) {
@@ -164,7 +166,7 @@ static struct origin *record_for(struct step *s, const struct run_ages *a)
 	return gossip_record(s, &a->run);
 }
 
-void dating_denied(struct step *s, uint8_t slot, const struct range_list *list)
+void ages_denied(struct step *s, uint8_t slot, const struct range_list *list)
 {
 	struct origins *o = &s->g->origins;
 
@@ -183,7 +185,7 @@ void dating_denied(struct step *s, uint8_t slot, const struct range_list *list)
 			return;
 		timeline_add(&r->timeline, (struct stamp){ t->last, s->now });
 		r->dated = may_date(s, r);
-		audit_watch(s, r);
+		gap_audit_watch(s, r);
 	}
 }
 
@@ -199,20 +201,21 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 		int64_t ms = s->now - m->ms + (m->ms > 0);
 
 		timeline_add(&r->timeline, (struct stamp){ m->seq, ms });
-		if (g->owed.downtimes.n > 0)
+		if (g->guarantee.downtimes.n > 0)
 			timeline_add(&r->heard_ages,
 				     (struct stamp){ m->seq, ms });
-		if (ms < g->owed.since_ms)
+		if (ms < g->guarantee.since_ms)
 			r->start = larger(r->start, m->seq);
 		confirm_expiry(s, r, *m);
 	}
 	r->dated = r->dated || may_date(s, r);
 	r->audit.gone = larger(r->audit.gone, a->gone);
 	if (!s->n->config->gossip.catch_up)
-		dating_skip(s, r, owed_start(g, r, g->owed.earliest_ms));
+		ages_skip(s, r,
+			  guarantee_start(g, r, g->guarantee.earliest_ms));
 	if (r->start > start || timeline_head(&r->timeline).seq > head)
 		store_revise(&g->store, r);
-	audit_watch(s, r);
+	gap_audit_watch(s, r);
 	/* A later run's messages may overtake those that are in flight. */
 	if (r->kin.later != NULL && timeline_head(&r->timeline).seq > head)
 		return true;
@@ -224,13 +227,14 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
  * fetched, so that ages precede messages on every link. A run that displaces
  * another is not relayed, or peers with full tables would evict and announce
  * the same runs forever. */
-void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+void ages_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct ages_out relay = { .to = (link_set)~link_bit(slot) };
 	struct origins *o = &s->g->origins;
 
 	if (slot != LINK_NONE)
-		s->g->owed.old_history |= m->all && !s->n->links[slot].ages;
+		s->g->guarantee.old_history |=
+			m->all && !s->n->links[slot].ages;
 	for (size_t i = 0; i < m->ages.n; i++) {
 		const struct run_ages *a = &m->ages.v[i];
 		bool displaces = origins_find(o, &a->run) == NULL &&

@@ -1,6 +1,7 @@
 /* Sends the `ages` of a Have: the timeline of each run, and its highest seq
- * that this peer has evicted or given up (R21). dating.c reads them. */
-#include "core/gossip/gossip.h"
+ * that this peer has evicted or given up (R21). ages_receive.c reads them. */
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/broadcast/broadcast.h"
 
 /* An evicted run is named in `ages` for this long. One that expired at the
  * start stays named, because a neighbor may have been away for longer. */
@@ -11,7 +12,7 @@ int64_t ages_since(const struct step *s, int64_t then_ms)
 {
 	int64_t oldest_ms = s->now - (int64_t)SEQ_MAX;
 
-	return downtimes_age(&s->g->owed.downtimes,
+	return downtimes_age(&s->g->guarantee.downtimes,
 			     then_ms > oldest_ms ? then_ms : oldest_ms, s->now);
 }
 
@@ -38,7 +39,7 @@ int64_t ages_existed(struct gossip *g, int64_t now_ms, struct slice *v,
 	const struct origin *r = origins_find(&g->origins, &v->batch->run);
 	int64_t ms = r != NULL ? earliest(&r->timeline, v, came_ms) : came_ms;
 
-	ms = now_ms - downtimes_age(&g->owed.downtimes, ms, now_ms);
+	ms = now_ms - downtimes_age(&g->guarantee.downtimes, ms, now_ms);
 	return r != NULL ? earliest(&r->heard_ages, v, ms) : ms;
 }
 
@@ -76,7 +77,7 @@ void ages_flush(struct step *s, struct ages_out *a)
 
 bool ages_add(struct step *s, struct ages_out *a, const struct origin *r)
 {
-	a->to &= (link_set)(s->g->owed.links & tree_usable(s));
+	a->to &= (link_set)(s->g->guarantee.links & tree_usable(s));
 	if (a->to == 0 || r->timeline.n == 0)
 		return true;
 	if (is_full(a))
@@ -105,7 +106,7 @@ void ages_send_urgent(struct step *s, uint8_t slot)
 	unsigned live = 0;
 
 	for (struct origin *r = s->g->origins.table; r != NULL; r = r->hh.next)
-		if (clash_concerns(s, slot, r) ||
+		if (identity_reuse_concerns(s, slot, r) ||
 		    (is_live(s, r) && live++ < AGES_MAX))
 			(void)ages_add(s, &out, r);
 	ages_flush(s, &out);

@@ -6,15 +6,15 @@
  * newest message of such runs. If all neighbors have evicted messages from
  * after the consumer stopped, it gets EF_MISSED. One neighbor is not enough,
  * because the messages may still be fetched from another. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/loss_reports/loss_reports.h"
 
 #define LOOK_MS 1000  /* time for more links to follow the first */
 #define SLACK_MS 1000 /* peers receive a message at different times */
 #define ALONE_MS 3000 /* longer than a start takes to find its neighbors */
 
-void missed_link_up(struct step *s)
+void evicted_runs_link_up(struct step *s)
 {
-	struct missed *m = &s->g->missed;
+	struct evicted_runs *m = &s->g->evicted_runs;
 
 	if (links_count(s->n) == 1 && m->cut_ms == 0 &&
 	    s->now - m->heard_ms > ALONE_MS)
@@ -25,9 +25,9 @@ void missed_link_up(struct step *s)
 	m->look_ms = s->now + LOOK_MS;
 }
 
-void missed_link_down(struct step *s, uint8_t slot)
+void evicted_runs_link_down(struct step *s, uint8_t slot)
 {
-	struct missed *m = &s->g->missed;
+	struct evicted_runs *m = &s->g->evicted_runs;
 
 	m->heard_ms = MAX(m->heard_ms, s->n->links[slot].info.heard_ms);
 }
@@ -35,13 +35,13 @@ void missed_link_down(struct step *s, uint8_t slot)
 /* Fills in `gone` of a Have. Until look() has run, this peer cannot tell which
  * older runs it lacks, and sends 0 for "not yet known". One that has been alone
  * has nobody else to learn from. */
-void missed_say(const struct step *s, uint8_t slot, struct msg_have *m)
+void evicted_runs_say(const struct step *s, uint8_t slot, struct msg_have *m)
 {
 	int64_t gone_ms = s->n->links[slot].ages ? s->g->store.unnamed_ms
 						 : s->g->store.gone_ms;
-	bool looked = s->g->missed.look_ms == NEVER_MS ||
-		      (s->g->missed.cut_ms != 0 && links_count(s->n) == 1 &&
-		       gone_ms != STORE_NOTHING_GONE);
+	bool looked = s->g->evicted_runs.look_ms == NEVER_MS ||
+		      (s->g->evicted_runs.cut_ms != 0 &&
+		       links_count(s->n) == 1 && gone_ms != STORE_NOTHING_GONE);
 
 	m->says_gone = !looked || gone_ms != STORE_NOTHING_GONE;
 	if (!looked || !m->says_gone)
@@ -49,7 +49,8 @@ void missed_say(const struct step *s, uint8_t slot, struct msg_have *m)
 	m->gone_ms = larger((uint64_t)ages_since(s, gone_ms), 1);
 }
 
-void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+void evicted_runs_on_have(struct step *s, uint8_t slot,
+			  const struct msg_have *m)
 {
 	struct feed *l = &s->g->links[slot];
 
@@ -57,7 +58,7 @@ void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		return;
 	l->inventory_ms = s->now;
 	l->telling = m->more;
-	s->g->missed.told |= !m->more;
+	s->g->evicted_runs.told |= !m->more;
 	l->told = !m->more && (!m->says_gone || m->gone_ms != 0);
 	l->gone_ms = m->says_gone ? s->now - (int64_t)m->gone_ms
 				  : STORE_NOTHING_GONE;
@@ -99,12 +100,12 @@ static void look(struct step *s)
 	if (gone_ms == STORE_NOTHING_GONE)
 		return;
 	store_note_unnamed(&s->g->store,
-			   earlier(gone_ms, s->g->missed.begun_ms));
+			   earlier(gone_ms, s->g->evicted_runs.begun_ms));
 	if (s->g->taken_since == 0 ||
-	    gone_ms - SLACK_MS <= s->g->missed.taken_ms)
+	    gone_ms - SLACK_MS <= s->g->evicted_runs.taken_ms)
 		return;
 	e = effects_add(s->out, EF_MISSED);
-	e->missed.from_ms = s->g->missed.taken_ms;
+	e->missed.from_ms = s->g->evicted_runs.taken_ms;
 	e->missed.to_ms = gone_ms;
 }
 
@@ -114,16 +115,17 @@ static void look_after_outage(struct step *s)
 	struct gossip *g = s->g;
 	int64_t gone_ms = earlier(gone_everywhere(s), g->audit.linked_ms);
 
-	if (gone_ms > g->missed.cut_ms + SLACK_MS) {
+	if (gone_ms > g->evicted_runs.cut_ms + SLACK_MS) {
 		store_note_unnamed(&g->store, gone_ms);
-		g->missed.revision = g->store.urgent = ++g->store.revision;
+		g->evicted_runs.revision = g->store.urgent =
+			++g->store.revision;
 	}
-	g->missed.cut_ms = 0;
+	g->evicted_runs.cut_ms = 0;
 }
 
-void missed_tick(struct step *s)
+void evicted_runs_tick(struct step *s)
 {
-	struct missed *m = &s->g->missed;
+	struct evicted_runs *m = &s->g->evicted_runs;
 
 	if (m->heard_ms == 0)
 		m->heard_ms = s->now;

@@ -5,7 +5,7 @@
  * note what is missing, wait for pending announcements, and ping every link to
  * prove that nothing is still under way. A peer that is cut off gets no answer,
  * and gives up nothing. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/loss_reports/loss_reports.h"
 
 #include <utlist.h>
 
@@ -26,7 +26,7 @@ static uint64_t last_to_audit(const struct origin *r)
 					     : r->live_from - 1;
 }
 
-void audit_forget(struct step *s, struct origin *r)
+void gap_audit_forget(struct step *s, struct origin *r)
 {
 	if (r->audit.prev != NULL)
 		DL_DELETE2(s->g->audit.runs, r, audit.prev, audit.next);
@@ -43,7 +43,8 @@ static void note_missing(struct step *s, struct origin *r)
 		a->last = last;
 		a->since_ms = s->now;
 	}
-	a->denied = owed_is_audited(s, r) && a->gone < last ? a->gone : last;
+	a->denied =
+		guarantee_is_audited(s, r) && a->gone < last ? a->gone : last;
 }
 
 static void schedule(struct step *s)
@@ -55,7 +56,7 @@ static void schedule(struct step *s)
 	a->due_ms = s->now + FLUSHES * s->n->config->gossip.have_flush_ms;
 }
 
-void audit_watch(struct step *s, struct origin *r)
+void gap_audit_watch(struct step *s, struct origin *r)
 {
 	struct audit *a = &s->g->audit;
 
@@ -70,13 +71,13 @@ void audit_watch(struct step *s, struct origin *r)
 		r->audit.denied = 0; /* it has to wait for the next audit */
 }
 
-void audit_unwanted(struct step *s, struct origin *r, const struct want *t)
+void gap_audit_unwanted(struct step *s, struct origin *r, const struct want *t)
 {
 	if ((t->announced & t->denied) != 0 && t->last > r->audit.gone)
 		r->audit.gone = t->last;
 	if (t->first <= r->audit.last)
 		r->audit.since_ms = s->now;
-	audit_watch(s, r);
+	gap_audit_watch(s, r);
 }
 
 /* Returns the seq up to which messages may be given up. Unless a neighbor has
@@ -108,7 +109,7 @@ static bool next_unoffered(const struct step *s, const struct origin *r,
 
 static bool is_informed(const struct step *s)
 {
-	if (s->n->up == 0 || s->g->unnoted != 0)
+	if (s->n->up == 0 || s->g->backlogged != 0)
 		return false;
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
 		const struct feed *l = &s->g->links[i];
@@ -141,9 +142,9 @@ static void give_up(struct step *s, struct origin *r, struct span v)
 	if (ranges_add(&r->covered, v.first, v.last, NULL) != ERR_OK)
 		return;
 	if (v.last <= r->expired) /* their loss was noted at the restore */
-		owed_note_absent(s, r, v);
+		guarantee_note_absent(s, r, v);
 	else
-		owed_give_up(s, r, v);
+		guarantee_give_up(s, r, v);
 }
 
 /* Gives up the expired messages that no neighbor offers. */
@@ -165,7 +166,8 @@ static void give_verdicts(struct step *s, bool proven)
 
 	for (struct origin *r = s->g->audit.runs; r != NULL;
 	     r = r->audit.next) {
-		uint64_t start = owed_start(s->g, r, s->g->owed.earliest_ms);
+		uint64_t start =
+			guarantee_start(s->g, r, s->g->guarantee.earliest_ms);
 		uint64_t denied = r->audit.denied;
 		uint64_t last =
 			proven ? verdict_limit(s, r) : MIN(start, denied);
@@ -187,21 +189,21 @@ static void begin_next(struct step *s)
 		next = r->audit.next;
 		note_missing(s, r);
 		if (!lacks(r, r->audit.last))
-			audit_forget(s, r);
+			gap_audit_forget(s, r);
 	}
 	schedule(s);
 }
 
-int64_t audit_deadline(const struct step *s)
+int64_t gap_audit_deadline(const struct step *s)
 {
 	const struct audit *a = &s->g->audit;
 
 	return a->runs != NULL && a->awaited == 0 ? a->due_ms : NEVER_MS;
 }
 
-void audit_tick(struct step *s)
+void gap_audit_tick(struct step *s)
 {
-	if (s->now < audit_deadline(s))
+	if (s->now < gap_audit_deadline(s))
 		return;
 	if (s->now >= s->g->audit.expiry_ms &&
 	    (s->n->up == 0 || is_informed(s)))
@@ -218,7 +220,7 @@ void audit_tick(struct step *s)
 			link_ping(s, i);
 }
 
-void audit_answered(struct step *s, uint8_t slot)
+void gap_audit_answered(struct step *s, uint8_t slot)
 {
 	struct audit *a = &s->g->audit;
 
@@ -231,7 +233,7 @@ void audit_answered(struct step *s, uint8_t slot)
 	begin_next(s);
 }
 
-void audit_link_up(struct step *s, uint8_t slot)
+void gap_audit_link_up(struct step *s, uint8_t slot)
 {
 	struct audit *a = &s->g->audit;
 
@@ -245,7 +247,7 @@ void audit_link_up(struct step *s, uint8_t slot)
 
 /* Stops waiting for the link. If its answer was the last one missing, the next
  * tick pings again. */
-void audit_link_down(struct step *s, uint8_t slot)
+void gap_audit_link_down(struct step *s, uint8_t slot)
 {
 	s->g->audit.awaited &= (link_set)~link_bit(slot);
 	if (s->g->audit.due_ms <= s->now)

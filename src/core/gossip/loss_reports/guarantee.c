@@ -3,25 +3,25 @@
  * A consumer is owed every message that was published since it started. Each
  * run has a timeline, which neighbors exchange as ages, so the rule needs no
  * common clock and also covers messages that every store has evicted. An owed
- * message is delivered, or audit.c gives it up and it is reported as a gap.
+ * message is delivered, or gap_audit.c gives it up and it is reported as a gap.
  *
  * Neighbors before 0.3.0 send no ages. A run that is known only through them is
  * not `dated`, and is owed from its first live message on (R16). */
-#include "core/gossip/gossip.h"
+#include "core/gossip/loss_reports/loss_reports.h"
 
-uint64_t owed_start(const struct gossip *g, const struct origin *r,
-		    int64_t since_ms)
+uint64_t guarantee_start(const struct gossip *g, const struct origin *r,
+			 int64_t since_ms)
 {
-	int64_t ms = downtimes_rewind(&g->owed.downtimes, since_ms);
+	int64_t ms = downtimes_rewind(&g->guarantee.downtimes, since_ms);
 
 	return larger(timeline_before(&r->timeline, ms),
-		      since_ms >= g->owed.since_ms ? r->start : 0);
+		      since_ms >= g->guarantee.since_ms ? r->start : 0);
 }
 
-enum claim owed_claim(const struct gossip *g, const struct origin *r,
-		      int64_t since_ms, struct span *v)
+enum claim guarantee_claim(const struct gossip *g, const struct origin *r,
+			   int64_t since_ms, struct span *v)
 {
-	uint64_t start = owed_start(g, r, since_ms);
+	uint64_t start = guarantee_start(g, r, since_ms);
 	uint64_t edge = v->first <= start ? start : r->undated;
 
 	if (v->first > edge)
@@ -30,26 +30,26 @@ enum claim owed_claim(const struct gossip *g, const struct origin *r,
 	return v->first <= start ? CLAIM_HISTORY : CLAIM_UNKNOWN;
 }
 
-bool owed_is_audited(const struct step *s, const struct origin *r)
+bool guarantee_is_audited(const struct step *s, const struct origin *r)
 {
-	return r->dated && (s->g->owed.links != 0 || s->n->up == 0);
+	return r->dated && (s->g->guarantee.links != 0 || s->n->up == 0);
 }
 
 /* --- messages that count as seen although they never arrived --- */
 
-void owed_note_absent(struct step *s, struct origin *r, struct span v)
+void guarantee_note_absent(struct step *s, struct origin *r, struct span v)
 {
 	/* A full set would merge two spans, and so include messages that did
 	 * arrive. */
 	if (r->absent.n >= RANGES_SPANS_MAX)
 		ranges_forget_first(&r->absent);
 	(void)!ranges_add(&r->absent, v.first, v.last, NULL);
-	if (!s->g->owed.sends_only)
+	if (!s->g->guarantee.sends_only)
 		r->gone = larger(r->gone, v.last);
 	store_revise(&s->g->store, r);
 }
 
-bool owed_reopen(struct origin *r, uint64_t first, uint64_t last)
+bool guarantee_reopen(struct origin *r, uint64_t first, uint64_t last)
 {
 	struct span v = { 0, 0 };
 
@@ -61,12 +61,13 @@ bool owed_reopen(struct origin *r, uint64_t first, uint64_t last)
 	return v.last != 0;
 }
 
-void owed_give_up(struct step *s, struct origin *r, struct span v)
+void guarantee_give_up(struct step *s, struct origin *r, struct span v)
 {
 	struct gossip *g = s->g;
-	uint64_t start = larger(owed_start(g, r, g->owed.since_ms), r->undated);
+	uint64_t start = larger(guarantee_start(g, r, g->guarantee.since_ms),
+				r->undated);
 
-	owed_note_absent(s, r, v);
+	guarantee_note_absent(s, r, v);
 	unsaved_note_lost(&g->store.unsaved, ++g->store.unsaved.rows);
 	if (r->held.n == 0)
 		store_note_gone(&g->store, timeline_head(&r->timeline).ms);

@@ -5,7 +5,9 @@
  * drained; the rest of a question waits here as ranges, at most ANSWER_RANGES
  * for a link. Who asks for more than that asks again. */
 #include "base/array.h"
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,10 @@
  * returns the buckets that differ, which the sender divides again until they
  * are small. A bucket is a range of incarnations, which are start times, so the
  * old runs that only one side knows or holds share a few buckets. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/store/retention.h"
 
 #include "base/crypto.h"
 
@@ -171,13 +174,13 @@ static void ask(struct step *s, uint8_t slot, struct buckets differ)
 		if (b == NULL || !is_complete(r))
 			continue;
 		add(s, b, r, w->round);
-		if (!clash_concerns(s, slot, r))
+		if (!identity_reuse_concerns(s, slot, r))
 			r->summed |= link_bit(slot);
 	}
 	send_buckets(s, slot, next, m);
 }
 
-void summary_begin(struct step *s, uint8_t slot)
+void checksums_begin(struct step *s, uint8_t slot)
 {
 	struct bucket all = { .last = UINT64_MAX, .seen = 1 };
 
@@ -187,7 +190,7 @@ void summary_begin(struct step *s, uint8_t slot)
 }
 
 /* A timeout would announce everything on just those links that are too slow. */
-bool summary_on_ping_reply(struct step *s, uint8_t slot)
+bool checksums_on_ping_reply(struct step *s, uint8_t slot)
 {
 	struct walk *w = &s->g->links[slot].walk;
 
@@ -244,7 +247,7 @@ static void answer(struct step *s, uint8_t slot, struct buckets theirs,
 	send_buckets(s, slot, own, (struct msg_have){ .round = round });
 }
 
-bool summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+bool checksums_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct buckets l = { .n = m->sums.n / sizeof *l.v };
 
@@ -253,7 +256,7 @@ bool summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		return false;
 	l.v = effects_room(s->out, (2 * l.n + 1) * sizeof *l.v);
 	if (l.v == NULL)
-		return false; /* see summary_on_ping_reply */
+		return false; /* see checksums_on_ping_reply */
 	if (l.n > 0)
 		memcpy(l.v, m->sums.at, m->sums.n);
 	convert(l);

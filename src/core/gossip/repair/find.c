@@ -1,5 +1,5 @@
 /* Messages that people ask for by their id. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
 
 #include <string.h>
 

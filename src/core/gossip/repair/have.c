@@ -3,7 +3,10 @@
  * New messages collect for a moment and go out as ranges; a new link, and one
  * that fell behind and has drained, is told of the whole store. */
 #include "base/array.h"
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/store/retention.h"
 
 #include <stdlib.h>
 
@@ -393,7 +396,7 @@ void have_walk_on(struct step *s, uint8_t slot)
 	m->have.all = true;
 	m->have.more = w->active;
 	if (!w->active)
-		missed_say(s, slot, &m->have);
+		evicted_runs_say(s, slot, &m->have);
 	s->n->stats.have_sent++;
 	if (w->active)
 		gossip_watch(s, slot);
@@ -421,7 +424,7 @@ void have_walk(struct step *s, uint8_t slot)
 			    .at = s->g->origins.table,
 			    .seq = 1 };
 	if (w->ages && s->n->links[slot].sums)
-		summary_begin(s, slot);
+		checksums_begin(s, slot);
 	have_walk_on(s, slot);
 }
 

@@ -1,6 +1,9 @@
 /* What neighbors say that they have (R9): it is noted as wanted, unless it is
  * history that the user does not want. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/store/retention.h"
 
 /* catch_up = no, with neighbors that send no ages: history is what the first
  * one that holds anything announces, to its last part, and what others announce
@@ -10,8 +13,8 @@ static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
 	struct gossip *g = s->g;
 
 	if (s->n->config->gossip.catch_up || g->history_over || !m->all ||
-	    g->owed.takes_over || s->n->links[slot].ages ||
-	    g->owed.earliest_ms < g->owed.since_ms)
+	    g->guarantee.takes_over || s->n->links[slot].ages ||
+	    g->guarantee.earliest_ms < g->guarantee.since_ms)
 		return false;
 	if (s->now > g->history_ms) {
 		g->history_over = true;
@@ -33,7 +36,7 @@ static bool skip(struct step *s, const struct range *v)
 	if (r == NULL || r->dated)
 		return false;
 	r->start = larger(r->start, v->last);
-	dating_skip(s, r, v->last);
+	ages_skip(s, r, v->last);
 	return true;
 }
 
@@ -44,7 +47,7 @@ static void note_heard(struct origin *r, uint8_t slot)
 		r->heard = (link_set)(r->heard | link_bit(slot));
 }
 
-void announced_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct announcement a = { .link = slot,
 				  .graft = !m->all,
@@ -70,7 +73,7 @@ void announced_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		else if (!(history && skip(s, v)) &&
 			 !pull_announce(s, &left, &a, &looks)) {
 			refused = true;
-			unnoted_add(s, slot, &left, a.graft);
+			want_backlog_add(s, slot, &left, a.graft);
 		}
 	}
 	s->g->links[slot].have_ms = s->now;

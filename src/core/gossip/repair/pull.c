@@ -1,7 +1,9 @@
 /* Fetching what is missing (R9, R10, R16): what neighbors announced is asked
  * for if it does not come by itself, from one after the other, a window of it
  * at a time; what nobody has any more is reported as lost. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
 
 #define WINDOW 256       /* messages asked at a time from one link */
 #define AHEAD (LINK_SLOTS * WINDOW) /* of the first one that is awaited */
@@ -79,7 +81,7 @@ void pull_forget(struct step *s, const struct identity *run, uint64_t first,
 
 void pull_lost(struct step *s, struct origin *r, uint64_t first, uint64_t last)
 {
-	owed_give_up(s, r, (struct span){ first, last });
+	guarantee_give_up(s, r, (struct span){ first, last });
 	pull_forget(s, &r->id, first, last);
 }
 
@@ -158,9 +160,9 @@ static void on_hopeless(struct step *s, struct want *t)
 	struct span v;
 	bool whole;
 
-	if (!is_hole(r, t) || owed_is_audited(s, r)) {
+	if (!is_hole(r, t) || guarantee_is_audited(s, r)) {
 		if (r != NULL)
-			audit_unwanted(s, r, t);
+			gap_audit_unwanted(s, r, t);
 		wants_drop(w, t); /* whoever has it will say so again */
 		return;
 	}
@@ -482,8 +484,8 @@ bool pull_announce(struct step *s, struct range *v,
 	if (left.first <= gone)
 		left.first = gone + 1;
 	if (r != NULL &&
-	    owed_reopen(r, larger(left.first, r->skipped + 1), left.last))
-		audit_watch(s, r);
+	    guarantee_reopen(r, larger(left.first, r->skipped + 1), left.last))
+		gap_audit_watch(s, r);
 	whole = wants_announce(&s->g->wants, &v->run,
 			       r != NULL ? &r->covered : NULL, &left, a, looks);
 	v->first = left.first;
@@ -580,7 +582,7 @@ static void want_hole(struct step *s, struct origin *r, uint64_t first,
 	unsigned looks = 1;
 	struct span gap;
 
-	if (owed_is_audited(s, r))
+	if (guarantee_is_audited(s, r))
 		return;
 	if (last - first >= WIDEST) {
 		close_hole(s, r, first, last - WIDEST);
@@ -627,7 +629,7 @@ void pull_hole(struct step *s, struct origin *r, uint64_t seq, uint8_t slot)
 	if (i < 2 || r->live_from == 0 || r->covered.v[i - 1].first < seq)
 		return;
 	below = r->covered.v[i - 2].last;
-	if (below + 1 >= r->live_from) /* runs_follow covers 0 */
+	if (below + 1 >= r->live_from) /* run_records_follow covers 0 */
 		want_hole(s, r, below + 1, seq - 1, slot);
 }
 

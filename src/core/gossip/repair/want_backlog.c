@@ -2,7 +2,7 @@
  * because of their limit or a lack of memory. Each link has a list, which is
  * retried until there is room. */
 #include "base/array.h"
-#include "core/gossip/gossip.h"
+#include "core/gossip/repair/repair.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,10 +14,10 @@
 
 /* Merges the range into a recent entry that it adjoins. Returns whether it
  * did. */
-static bool join(struct unnoted *l, const struct range *v, bool graft)
+static bool join(struct want_backlog *l, const struct range *v, bool graft)
 {
 	for (size_t i = l->n; i > 0 && l->n - i < TURNS; i--) {
-		struct unnoted_range *u = &l->v[l->first + i - 1];
+		struct want_backlog_range *u = &l->v[l->first + i - 1];
 
 		if (u->graft == graft && have_join(&u->range, v))
 			return true;
@@ -25,7 +25,7 @@ static bool join(struct unnoted *l, const struct range *v, bool graft)
 	return false;
 }
 
-static bool make_room(struct unnoted *l)
+static bool make_room(struct want_backlog *l)
 {
 	size_t cap = l->cap ? l->cap * 2 : UNNOTED_FIRST;
 
@@ -39,19 +39,20 @@ static bool make_room(struct unnoted *l)
 	return cap <= 2 * UNNOTED_MAX && ARRAY_RESIZE(l->v, l->cap, cap);
 }
 
-void unnoted_add(struct step *s, uint8_t slot, const struct range *v,
-		 bool graft)
+void want_backlog_add(struct step *s, uint8_t slot, const struct range *v,
+		      bool graft)
 {
-	struct unnoted *l;
+	struct want_backlog *l;
 
 	if (slot >= LINK_SLOTS)
 		return; /* other links will announce it */
-	l = &s->g->links[slot].unnoted;
+	l = &s->g->links[slot].backlog;
 	if (join(l, v, graft))
 		return;
 	if (l->n < UNNOTED_MAX && make_room(l)) {
-		l->v[l->first + l->n++] = (struct unnoted_range){ *v, graft };
-		s->g->unnoted |= link_bit(slot);
+		l->v[l->first + l->n++] =
+			(struct want_backlog_range){ *v, graft };
+		s->g->backlogged |= link_bit(slot);
 	} else {
 		s->g->links[slot].missed = true;
 	}
@@ -62,8 +63,8 @@ void unnoted_add(struct step *s, uint8_t slot, const struct range *v,
 static void note(struct step *s, uint8_t slot)
 {
 	const struct wants *w = &s->g->wants;
-	struct unnoted *l = &s->g->links[slot].unnoted;
-	struct unnoted_range *v;
+	struct want_backlog *l = &s->g->links[slot].backlog;
+	struct want_backlog_range *v;
 	unsigned looks = LOOKS;
 	size_t i = 0, kept = 0;
 
@@ -84,25 +85,25 @@ static void note(struct step *s, uint8_t slot)
 	l->n -= i - kept;
 }
 
-void unnoted_tick(struct step *s)
+void want_backlog_tick(struct step *s)
 {
 	link_set left = 0;
 
-	for (uint8_t i = 0; s->g->unnoted != 0 && i < LINK_SLOTS; i++) {
+	for (uint8_t i = 0; s->g->backlogged != 0 && i < LINK_SLOTS; i++) {
 		if (s->n->links[i].up)
 			note(s, i);
-		if (s->g->links[i].unnoted.n > 0)
+		if (s->g->links[i].backlog.n > 0)
 			left |= link_bit(i);
 	}
-	s->g->unnoted = left;
+	s->g->backlogged = left;
 }
 
-int64_t unnoted_deadline(const struct step *s)
+int64_t want_backlog_deadline(const struct step *s)
 {
 	int64_t due = NEVER_MS;
 
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
-		const struct unnoted *l = &s->g->links[i].unnoted;
+		const struct want_backlog *l = &s->g->links[i].backlog;
 
 		if (l->n > 0 && l->tried_ms + UNNOTED_MS < due)
 			due = l->tried_ms + UNNOTED_MS;
@@ -110,8 +111,8 @@ int64_t unnoted_deadline(const struct step *s)
 	return due;
 }
 
-void unnoted_forget_link(struct step *s, uint8_t slot)
+void want_backlog_forget_link(struct step *s, uint8_t slot)
 {
-	free(s->g->links[slot].unnoted.v);
-	s->g->links[slot].unnoted = (struct unnoted){ 0 };
+	free(s->g->links[slot].backlog.v);
+	s->g->links[slot].backlog = (struct want_backlog){ 0 };
 }

@@ -3,7 +3,8 @@
  *
  * The age is the one that a wrong clock cannot raise. It grows slowly, so a
  * full store searches for stale runs only now and then. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/store/retention.h"
+#include "core/gossip/loss_reports/loss_reports.h"
 
 #define STALE_MS (INT64_C(7) * 24 * 3600 * 1000)
 #define SEARCH_MS 60000
@@ -66,7 +67,7 @@ static void search(struct step *s)
 		sift_down(&g->stale, i);
 }
 
-void stale_make_room(struct step *s, const struct slice *v)
+void evict_by_age(struct step *s, const struct slice *v)
 {
 	struct gossip *g = s->g;
 

@@ -26,7 +26,7 @@ struct shelf {
 	uint32_t start, n, cap;
 };
 
-/* A run with missing messages, as audit.c sees it. */
+/* A run with missing messages, as gap_audit.c sees it. */
 struct run_audit {
 	struct origin *prev, *next; /* prev is NULL while nothing is missing */
 	uint64_t gone;              /* the highest that a neighbor has stated */
@@ -49,7 +49,7 @@ struct origin {
 	struct ranges aged; /* expired ones, until a neighbor confirms it */
 	uint64_t live_from;  /* first seq that came when it was said; 0: none */
 	int64_t active_ms;   /* when the newest came */
-	/* For owed.c; each number is the highest seq of its kind. */
+	/* For guarantee.c; each number is the highest seq of its kind. */
 	struct timeline timeline;
 	struct timeline heard_ages; /* from neighbors, after a downtime */
 	bool dated;       /* the timeline covers the run from its beginning */

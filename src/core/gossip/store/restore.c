@@ -1,6 +1,11 @@
 /* Puts the contents of a journal back into the store. That usually precedes
  * EV_START, but a journal that could not be read then joins a running node. */
+#include "core/gossip/store/retention.h"
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
 #include "core/gossip/gossip.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/repair/repair.h"
 
 #include "core/persist.h"
 
@@ -44,9 +49,9 @@ static void restore_run(struct step *s, const struct saved_run *saved)
 	for (size_t i = 0; i < saved->stamp_count; i++)
 		add_stamp(r, saved->stamps[i]);
 	for (size_t i = 0; i < saved->evicted.n; i++)
-		dating_cover(s, r, saved->evicted.v[i], false);
+		ages_cover(s, r, saved->evicted.v[i], false);
 	for (size_t i = 0; i < saved->absent.n; i++)
-		dating_cover(s, r, saved->absent.v[i], true);
+		ages_cover(s, r, saved->absent.v[i], true);
 }
 
 static bool is_expired(const struct step *s, const struct origin *r,
@@ -54,13 +59,14 @@ static bool is_expired(const struct step *s, const struct origin *r,
 {
 	int64_t limit_ms = s->now - s->n->config->store.max_age_ms;
 
-	return b->came_ms < downtimes_rewind(&s->g->owed.downtimes, limit_ms) &&
+	return b->came_ms <
+		       downtimes_rewind(&s->g->guarantee.downtimes, limit_ms) &&
 	       (!r->own || b->v.last <= r->acked);
 }
 
 /* Notes that a batch has expired, but does not mark it as seen, because the
  * clock may be wrong. It is fetched again if a neighbor has it and calls it
- * younger. If none has it, audit.c gives it up. */
+ * younger. If none has it, gap_audit.c gives it up. */
 static void expire(struct step *s, struct origin *r,
 		   const struct saved_batch *b)
 {
@@ -105,7 +111,7 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	if (b->single)
 		store_acknowledge(&s->g->store, r, all.last);
 	if (ev->refused || gossip_is_impostor(s, r, b->v.batch)) {
-		dating_cover(s, r, all, true);
+		ages_cover(s, r, all, true);
 	} else if (is_expired(s, r, b)) {
 		expire(s, r, b);
 		return used;
@@ -124,7 +130,7 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 			      slice_bytes(&b->v));
 		used = true;
 	}
-	custody_watch(s, r);
+	resend_queue_watch(s, r);
 	return used;
 }
 
@@ -136,12 +142,12 @@ static void finish(struct step *s, const struct ev_restore *ev)
 		if (r->held.n == 0)
 			store_note_gone(&s->g->store,
 					timeline_head(&r->timeline).ms);
-		audit_watch(s, r);
+		gap_audit_watch(s, r);
 	}
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if ((tree_usable(s) & link_bit(i)) != 0)
 			have_walk(s, i);
-	custody_pump(s);
+	resend_queue_pump(s);
 }
 
 /* The client's next message belongs to the new run, and may overtake its copy.
@@ -154,13 +160,13 @@ static void send_copy(struct step *s, const struct identity *run)
 	if (r != NULL)
 		(void)ages_add(s, &out, r);
 	ages_flush(s, &out);
-	custody_pump(s);
+	resend_queue_pump(s);
 }
 
 void restore_step(struct step *s, const struct ev_restore *ev)
 {
 	if (ev->downtimes != NULL)
-		s->g->owed.downtimes = *ev->downtimes;
+		s->g->guarantee.downtimes = *ev->downtimes;
 	else if (ev->run != NULL)
 		restore_run(s, ev->run);
 	else if (ev->batch == NULL)

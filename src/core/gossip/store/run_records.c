@@ -4,15 +4,19 @@
  * A resumed consumer continues from its checkpoint: the messages that it has
  * received count as covered, and every later one is delivered or reported as
  * lost, as if the consumer had never stopped. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/store/retention.h"
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+#include "core/gossip/repair/repair.h"
 
 #define MANY_RUNS 32 /* fewer are announced without comparing sums */
 
-void runs_drop_messages(struct step *s, struct origin *r)
+void run_records_drop_messages(struct step *s, struct origin *r)
 {
 	dedup_clear(&s->g->dedup); /* a forgotten message may be needed again */
-	audit_forget(s, r);
-	custody_forget(s, r);
+	gap_audit_forget(s, r);
+	resend_queue_forget(s, r);
 	have_forget_run(s, r);
 	store_drop_run(&s->g->store, r);
 }
@@ -33,14 +37,14 @@ static void retire(struct step *s, struct origin *r)
 	store_note_unnamed(&s->g->store, timeline_head(&r->timeline).ms);
 	s->g->retired_loss = larger(s->g->retired_loss, r->loss_revision);
 	s->g->retired_ms = MAX(s->g->retired_ms, r->active_ms);
-	runs_drop_messages(s, r);
+	run_records_drop_messages(s, r);
 	origins_retire(o, r);
 }
 
 /* Makes a run that began after the checkpoint owed from its first message.
  * Covering seq 0, which no message has, turns any messages that are missing
  * before the first arrival into a hole. */
-void runs_follow(struct step *s, struct origin *r)
+void run_records_follow(struct step *s, struct origin *r)
 {
 	if (s->g->taken_since != 0 && r->id.incarnation > s->g->taken_since &&
 	    !r->pinned && ranges_add(&r->covered, 0, 0, NULL) == ERR_OK)
@@ -68,7 +72,7 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 		store_revise(&g->store, r);
 	if (origin_before(r) != NULL) /* ordered consumers have to finish it */
 		store_revise(&g->store, origin_before(r));
-	runs_follow(s, r);
+	run_records_follow(s, r);
 	tree_plant(s, r);
 	return r;
 }
@@ -91,13 +95,13 @@ static bool take_range(struct step *s, const struct range *v)
 	return true;
 }
 
-bool runs_resume(struct step *s, const struct node_options *o)
+bool run_records_resume(struct step *s, const struct node_options *o)
 {
-	s->g->owed.takes_over = o->takes_over;
-	s->g->owed.sends_only = o->sends_only;
+	s->g->guarantee.takes_over = o->takes_over;
+	s->g->guarantee.sends_only = o->sends_only;
 	s->g->store.unsaved.enabled = s->g->store.guards = o->journaled;
 	s->g->taken_since = o->taken_since;
-	s->g->missed.taken_ms = o->taken_ms;
+	s->g->evicted_runs.taken_ms = o->taken_ms;
 	s->g->resumes = o->taken_count > 0;
 	for (size_t i = 0; i < o->taken_count; i++)
 		if (!take_range(s, &o->taken[i]))

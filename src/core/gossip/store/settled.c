@@ -6,7 +6,7 @@
  * by a neighbor at any moment. So history grows at a pace of its own, and a
  * burst at full speed is carried by the memory there is: pages that are
  * touched for the first time are the dearest part of a stored message. */
-#include "core/gossip/gossip.h"
+#include "core/gossip/store/retention.h"
 
 #include <string.h>
 #include <sys/param.h>

@@ -147,7 +147,7 @@ TEST(each_outage_begins_when_the_last_neighbor_was_heard)
 		play(f, "0 drops; jump 60000");
 		tell_gone(f, link_up(f, 7 + i), 70000, false);
 		play(f, "pass 2000");
-		assert_int_equal(f->node->g.missed.revision, 0);
+		assert_int_equal(f->node->g.evicted_runs.revision, 0);
 	}
 	fixture_free(f);
 }

@@ -1,4 +1,4 @@
-/* owed.c, audit.c, dating.c and ages.c, on the virtual clock. */
+/* The loss reports of R21 and R22, on the virtual clock. */
 #include "ages_fixture.h"
 
 #define AUDITS_MS 1500 /* enough for a verdict */

@@ -795,8 +795,8 @@ TEST(who_said_more_than_can_wait_is_asked_again_when_there_is_room)
 
 	for (unsigned i = 0; i < ALL; i += EACH)
 		hear_ranges(f, 1, MSG_HAVE, v + i, EACH);
-	assert_int_equal(f->node->g.links[1].unnoted.n, 65536);
-	while (f->node->g.links[1].unnoted.n > 0) {
+	assert_int_equal(f->node->g.links[1].backlog.n, 65536);
+	while (f->node->g.links[1].backlog.n > 0) {
 		for (unsigned i = 0; i < ALL; i += EACH)
 			hear_ranges(f, 1, MSG_NOT_FOUND, v + i, EACH);
 		f->now += 100;

@@ -60,7 +60,7 @@ TEST(four_peers_join_one_speaks_one_dies_and_nothing_is_lost)
 
 	/* Ann's message goes to all her neighbors, and from each to the others.
 	 * A peer that gets it a second time answers with a Prune; the links
-	 * that are left are a tree (gossip/send.c, tree.c). */
+	 * that are left are a tree (gossip/broadcast/send.c, tree.c). */
 	hello = speak(s, ann, 1);
 	UNTIL(s, 1000, all_heard(s, hello));
 	assert_int_equal(s->traffic.deliveries, 3);
@@ -76,8 +76,8 @@ TEST(four_peers_join_one_speaks_one_dies_and_nothing_is_lost)
 	UNTIL(s, 1000, all_heard(s, sorry));
 
 	/* Ben starts again, under the same address, and fetches from a neighbor
-	 * what was said before and while he was away (gossip/have.c, pull.c).
-	 */
+	 * what was said before and while he was away (gossip/repair/have.c,
+	 * pull.c). */
 	ben = start_again(s, ben);
 	UNTIL(s, 5000, heard(s, ben, hello) && heard(s, ben, sorry));
 

@@ -1,0 +1,48 @@
+/* Acknowledgement: this peer's own messages are kept and sent again until a
+ * neighbor has them (R23). */
+#ifndef CORE_GOSSIP_ACKNOWLEDGEMENT_H
+#define CORE_GOSSIP_ACKNOWLEDGEMENT_H
+
+#include "core/gossip/state.h"
+
+/* --- sync.c: has everything been taken? ----------------------------------- */
+
+/* Own messages were queued on these links. */
+void sync_queued(struct step *s, link_set to, const struct slice *v);
+void sync_begin(struct step *s);
+/* Looks whether all is proven, and what would help. */
+void sync_pump(struct step *s);
+/* A Liveliness goes out on that link, which proves that some have come. */
+void sync_pinged(struct step *s, uint8_t slot);
+/* The answer to an open Liveliness came. */
+void sync_answered(struct step *s, uint8_t slot);
+/* A neighbor holds these, some of them maybe our own. */
+void sync_on_have(struct step *s, uint8_t slot,
+		  const struct range_list *ranges);
+void sync_set_single(struct step *s, bool single);
+void sync_tick(struct step *s);
+
+/* --- resend_queue.c: unacknowledged messages of earlier runs (R23) -------- */
+
+/* Call it when an own run has got messages. */
+void resend_queue_watch(struct step *s, struct origin *r);
+void resend_queue_forget(struct step *s, struct origin *r);
+/* A neighbor has the run's messages up to that seq. */
+void resend_queue_release(struct step *s, struct origin *r, uint64_t seq);
+void resend_queue_pump(struct step *s);
+void resend_queue_tick(struct step *s);
+void resend_queue_answered(struct step *s, uint8_t slot);
+
+/* --- outage.c: own messages while no seed can be reached (R23) ------------ */
+
+void outage_start(struct step *s, bool knows_direct);
+void outage_on_seed(struct step *s, const struct ev_seed *ev,
+		    bool knows_direct);
+void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m);
+/* A neighbor is fetching old messages, so a push would duplicate them. */
+void outage_note_progress(struct step *s);
+void outage_tick(struct step *s);
+/* Sets `holds` and `barred` of the resend queue; sync_pump calls it. */
+void outage_update(struct step *s);
+
+#endif

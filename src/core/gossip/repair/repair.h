@@ -1,0 +1,108 @@
+/* Repair: neighbors announce the messages that they hold, and fetch those that
+ * the broadcast did not bring. */
+#ifndef CORE_GOSSIP_REPAIR_H
+#define CORE_GOSSIP_REPAIR_H
+
+#include "core/gossip/state.h"
+
+/* --- have.c: announcing (R7, R8) ------------------------------------------ */
+
+/* These links are to hear of it with the next Have, and if there is much, all
+ * are. */
+void have_add(struct step *s, struct origin *r, const struct slice *v,
+	      link_set to);
+/* Makes one range of two that touch or overlap; false: they do not. */
+bool have_join(struct range *a, const struct range *b);
+/* A link has first .. last itself: it need not hear of them. */
+void have_known(struct step *s, const struct origin *r, uint64_t first,
+		uint64_t last, uint8_t slot);
+/* Before the good-byes (R15). */
+void have_hand_over(struct step *s);
+/* After that: tells each neighbor what is held of its own messages. */
+void have_confirm(struct step *s);
+/* Announces the whole store to a link. */
+void have_walk(struct step *s, uint8_t slot);
+void have_walk_on(struct step *s, uint8_t slot);
+/* The same to a link that missed some of it; not all the time. */
+void have_again(struct step *s, uint8_t slot);
+void have_tick(struct step *s);
+/* Before a record goes. */
+void have_forget_run(struct step *s, const struct origin *r);
+void have_forget_link(struct step *s, uint8_t slot);
+
+/* --- checksums.c: runs that need no announcement (R7) --------------------- */
+
+void checksums_begin(struct step *s, uint8_t slot);
+/* Returns whether the frame was the answer that the announcement waits for. */
+bool checksums_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
+/* Ends the comparison if the neighbor has read the sums and not answered them.
+ * Returns whether it did; the announcement then omits nothing. */
+bool checksums_on_ping_reply(struct step *s, uint8_t slot);
+
+/* --- have_receive.c: what neighbors have (R9) ----------------------------- */
+
+void have_receive(struct step *s, uint8_t slot, const struct msg_have *m);
+
+/* --- want_backlog.c: announcements that wait for room in the wants -------- */
+
+/* The link has these messages, and they could not be taken, or not be noted as
+ * wanted: that is tried again in a moment. */
+void want_backlog_add(struct step *s, uint8_t slot, const struct range *v,
+		      bool graft);
+void want_backlog_tick(struct step *s);
+int64_t want_backlog_deadline(const struct step *s);
+void want_backlog_forget_link(struct step *s, uint8_t slot);
+
+/* --- pull.c: fetching what is missing (R9, R10, R16) ---------------------- */
+
+/* What is known of a message that came: who else has it, and whether it was
+ * asked for along the link it came by: with the run, or because that link held
+ * it when it came up. */
+struct pulled {
+	link_set announced;
+	bool graft, history;
+};
+
+/* Notes *v as wanted; false if a part was refused, then it is what is left. */
+bool pull_announce(struct step *s, struct range *v,
+		   const struct announcement *a, unsigned *looks);
+/* These are wanted no more. */
+void pull_forget(struct step *s, const struct identity *run, uint64_t first,
+		 uint64_t last);
+void pull_on_not_found(struct step *s, uint8_t slot,
+		       const struct range_list *ranges);
+/* Leaves what begins *v and is all wanted in the same way, or all not wanted.
+ */
+void pull_cut(const struct step *s, struct slice *v);
+struct pulled pull_took(struct step *s, uint8_t slot, const struct slice *v);
+/* Message seq of r came when it was said: from the first of them on the run
+ * shall be complete (R16). */
+void pull_live(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
+/* Message seq of r came by that link, maybe leaving a hole below it (R16). */
+void pull_hole(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
+/* Nobody will bring these any more. */
+void pull_lost(struct step *s, struct origin *r, uint64_t first, uint64_t last);
+void pull_link_up(struct step *s);
+void pull_link_down(struct step *s, uint8_t slot);
+/* Asks for all that is due. */
+void pull_pump(struct step *s);
+void pull_tick(struct step *s);
+int64_t pull_deadline(const struct step *s);
+
+/* --- answer.c: getData of others (R11) ------------------------------------ */
+
+void answer_get_data(struct step *s, uint8_t slot,
+		     const struct msg_get_data *m);
+/* Goes on with what did not fit. */
+void answer_more(struct step *s, uint8_t slot);
+
+/* --- find.c: messages by id, for people ----------------------------------- */
+
+void find_begin(struct step *s, const struct hash *id);
+void find_came(struct step *s, const struct slice *v);
+void find_denied(struct step *s, uint8_t slot, const struct hash *id);
+void find_link_down(struct step *s, uint8_t slot);
+void find_tick(struct step *s);
+int64_t find_deadline(const struct step *s);
+
+#endif
