@@ -22,7 +22,7 @@ def price_of(peer: seedpeer.Peer, item: str) -> bytes | None:
         answer = peer.query("price", item, machine="office", timeout=1)
         if answer:
             return answer.members[0].data
-        reason = answer.summary
+        reason = answer.members[0].result if answer.members else answer.summary
     except OSError as error:
         reason = str(error)
     print(f"using the price list: {reason}", file=sys.stderr)
