@@ -42,8 +42,9 @@ static void draft_begin(struct draft *d, seedpeer *p, enum rpc_verb verb,
 		refuse(d, EINVAL, "a time limit must be from 1 ms to 24 h");
 	if (d->rc != 0)
 		return;
-	if (timeout_ms < 0)
-		d->timeout_ms = (int)p->profile.wait_ms;
+	if (timeout_ms < 0) /* no call can succeed with wait = 0 */
+		d->timeout_ms = p->profile.wait_ms > 0 ? (int)p->profile.wait_ms
+						       : PROFILE_WAIT_MS;
 	buf_fmt(&d->text, CONTROL_RELAY RPC_PREFIX "%s\n%lld\n",
 		rpc_verb_name(verb), (long long)clock_ms() + d->timeout_ms);
 	payload64_add(&d->text, data.at, data.n);

@@ -146,7 +146,7 @@ def test_async_peer_asks_and_answers(net, seedpeer, sockets, monkeypatch):
 def test_a_query_finds_a_machine_that_has_just_restarted(net, seedpeer, monkeypatch):
     net.start_seeds(1)
     office, shop = machine(net, "office"), machine(net, "shop")
-    with open_peer(seedpeer, shop, monkeypatch, receive=False) as peer:
+    with open_peer(seedpeer, shop, monkeypatch, receive=False, wait=0) as peer:
         assert peer.query("ping", machine="office")
         office.restart()
         started = office.status()["incarnation"]
