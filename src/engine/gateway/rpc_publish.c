@@ -42,12 +42,13 @@ enum err rpc_send(const struct rpc_call *c, struct proxy proxy,
 }
 
 /* It lets an open question be answered first. Each new one replaces the last,
- * so busy publishers could otherwise keep each other waiting. */
+ * so busy publishers could otherwise keep each other waiting. Half of the
+ * call's time is kept for queuing the message on the disk. */
 void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 {
 	struct hub *hub = c->client.me->hub;
-	int64_t until_ms =
-		MIN(c->request->deadline_ms, clock_ms() + ACKS_PATIENCE_MS);
+	int left_ms = clock_left(c->request->deadline_ms);
+	int64_t until_ms = clock_ms() + MIN(left_ms / 2, ACKS_PATIENCE_MS);
 
 	for (;;) {
 		struct outlook node = hub_outlook(hub);

@@ -11,7 +11,7 @@ enum rpc_status rpc_await_room(struct rpc_call *c);
 /* Publishes the call's message. The proxy needs only `numbered` and `ctx`. */
 enum err rpc_send(const struct rpc_call *c, struct proxy proxy,
 		  struct range *sent, struct hash *id);
-/* Gives the neighbors a second to acknowledge a message of this run. */
+/* Gives the neighbors up to 1 s to acknowledge a message of this run. */
 void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent);
 /* Sets the result. id: NULL if an earlier call has published the message. */
 enum rpc_status rpc_describe(struct rpc_call *c, const struct range *sent,
