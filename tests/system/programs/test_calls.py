@@ -118,6 +118,9 @@ def test_async_peer_asks_and_answers(net, seedpeer, sockets, monkeypatch):
     async def use():
         async with await seedpeer.AsyncPeer.open({"wait": T, "receive": False}) as peer:
             await peer.serve("echo")
+            with socket.socket(socket.AF_UNIX) as gone:  # its query must not become an event
+                gone.connect(f"{sockets}/echo.sock")
+                gone.sendall(b"POST /echo HTTP/1.0\r\nContent-Length: 0\r\n\r\n")
             for data in b"\xff\0", b"\0", bytes(65536):
                 asking = asyncio.ensure_future(peer.query("echo", data, machine=["alpha"]))
                 query = await peer.receive()
@@ -218,9 +221,10 @@ def test_the_rights_of_other_users(net, seedpeer, sockets, monkeypatch):
     host = machine(net, "alpha", sockets, control__directory=sockets)
     control, stranger = f"{sockets}/peer-{host.port}.sock", ask_as(65534)
     os.chmod(control, 0o666)
-    call = "relay call\n%s\n4000000000000000000\n\n%s"
-    for verb, parameter, status in ("query", "name=ping", 101), ("last", "sender=till", 0):
-        line = json.dumps({"command": call % (verb, parameter)}) + "\n"
+    for verb, deadline, parameter, status in [("query", 10**18, "name=ping", 101),
+                                              ("last", 10**18, "sender=till", 0),
+                                              ("forget", 1, "sender=till", 107)]:
+        line = json.dumps({"command": f"relay call\n{verb}\n{deadline}\n\n{parameter}"}) + "\n"
         assert stranger(control, line).startswith(f'{{"status":{status},')
     with open_peer(seedpeer, host, monkeypatch, receive=False) as peer, answering(peer):
         request = "POST /echo HTTP/1.0\r\nContent-Length: 0\r\n\r\n"
@@ -231,17 +235,18 @@ def test_the_rights_of_other_users(net, seedpeer, sockets, monkeypatch):
 def test_http(net):
     net.start_seeds(1)
     host = machine(net, "alpha")
-    first = host.post("tea", "?topic=sales&sender=till&number=5")
+    first = host.post("tea", "?topic=sales&sender=till&number=5&ttl=1h")
     message = {name: first[name] for name in ("origin", "incarnation", "seq")}
     assert host.post("tea", "?topic=sales&sender=till&number=5") == {
         **message, "repeated": True, "queued": first["queued"]}
-    assert [row["id"] for row in host.stored()] == [first["id"]]
+    assert [(row["id"], row["ttl_ms"]) for row in host.stored()] == [(first["id"], 3600000)]
     assert host.call("GET", "/v1/senders?sender=till") == (200, {"number": 5})
     status, receipts = host.call("GET", "/v1/receipts?wait=1m&machine=alpha&" + "&".join(
         f"{name}={value}" for name, value in message.items()))
     assert (status, receipts["ok"], receipts["members"][0]["name"]) == (200, True, "alpha")
     for method, path, status, code in [
             ("POST", "/v1/messages?sender=till&number=4", 409, "used_number"),
+            ("POST", "/v1/messages?topic=sales&sender=till&number=5", 409, "used_number"),
             ("POST", "/v1/messages?sender=till", 400, "bad_request"),
             ("POST", "/v1/messages?number=6", 400, "bad_request"),
             ("POST", "/v1/queries?name=ping", 403, "refused"),

@@ -139,12 +139,20 @@ def test_a_damaged_log_never_skips_a_number(open_till):
         assert till.last() == last
     till.sell(3)
     assert till.last() == 3
+    till.log.write_bytes(till.log.read_bytes() + b"\n" * 40000)
+    till.sell(4)
+    assert " done 3 " in till.log.read_text() and till.log.stat().st_size < 1000
 
 
 def test_slow_syncs_hold_up_nobody_else(open_till):
+    def is_locked():
+        with pytest.raises(OSError) as failure:
+            till.peer.last_number("till", timeout=0.05)
+        return "another call" in str(failure.value)
     till, _ = open_till(pair)
     with till.stuck(till.log.name, 2) as call:
         till.sell(1, sender="other")
+        wait_until(is_locked, what="a second call of that sender waits its turn")
         till.peer.publish("plain", timeout=T)
         assert not call.done()
     assert not call.result().repeated
