@@ -97,20 +97,19 @@ def test_receipts_name_who_has_it_and_an_offline_message_is_queued(net, seedpeer
         wait_until(lambda: outcomes(peer.confirm("price", all=True)) == both)
         wait_until(lambda: not peer.publish("tea").queued)
         wait_until(lambda: shop.status()["machines"] == 2)
-        seed.kill()  # first, or the shop would become a single machine
         office.down()
         shop.wait_status(neighbors=0)
         queued = peer.publish("cake", sender="till", number=1)
         assert queued.queued and peer.publish("bun").queued
+        assert outcomes(peer.confirm(queued)) == (True, {"shop": "ok"})
+        wait_until(lambda: outcomes(peer.confirm(queued, all=True, timeout=1)) == (
+            False, {"office": "absent", "shop": "ok"}))
+        seed.kill()
         shop.restart()
         again = peer.publish("cake", sender="till", number=1)
         assert again == seedpeer.Sent(queued.origin, queued.incarnation, queued.seq, True, True)
         alone = peer.query("ping", machine="office")
         assert not alone and "no seed answers" in alone.summary
-        net.seed(0)
-        wait_until(lambda: outcomes(peer.confirm(queued)) == (True, {"shop": "ok"}))
-        wait_until(lambda: outcomes(peer.confirm(queued, all=True, timeout=1)) == (
-            False, {"office": "absent", "shop": "ok"}))
     assert shop.texts().count("cake") == 1
 
 
