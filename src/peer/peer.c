@@ -85,6 +85,14 @@ static void on_news(void *ctx, const struct news *n)
 	notices_post(&p->notices, n);
 }
 
+static void on_joining(void *ctx, const struct join_news *n)
+{
+	struct peer *p = ctx;
+
+	notices_post_join(&p->notices, n, p->run.member.config,
+			  p->options->config_path);
+}
+
 /* This peer does not print its own messages. Neither does a later run with
  * --since-last, which cannot know the address that they were published under.
  */
@@ -292,7 +300,7 @@ static enum err open_runtime(struct peer *p, struct buf *why)
 		.profile = &p->profile,
 		.sub = p->sub,
 		.observer = { p, on_news, on_published, on_withdrawn, is_ending,
-			      dropped, tell_figures },
+			      dropped, tell_figures, on_joining },
 		.resume = { "printed", p->out_fd, RECORD_MS, RETRY_MS, is_idle,
 			    p },
 		.ctx = p,

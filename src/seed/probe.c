@@ -92,7 +92,8 @@ enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 		e = talk_hail(&t, g, 0, end_ms);
 		if (e == ERR_OK) {
 			log_event(log, LOG_INFO, KIND_LIVELINESS, WAY_OUT,
-				  "Liveliness", to, "liveness probe");
+				  "Liveliness", to,
+				  "checking that it is alive and reachable");
 			e = ask(&t, end_ms, found);
 		}
 		talk_close(&t);

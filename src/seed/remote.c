@@ -115,7 +115,7 @@ static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 		return prompt_fail(out, EXIT_FAILED, "not in the list");
 	log_event(s->log, LOG_INFO, KIND_PEER, WAY_NONE, "forget",
 		  resolved ? &id.addr : NULL, "%s",
-		  resolved ? "asked to" : name);
+		  resolved ? "removed by an operator's command" : name);
 	if (resolved)
 		evidence_note(s->evidence, &id.addr, "removed: asked to");
 	return EXIT_DONE;

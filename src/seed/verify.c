@@ -123,8 +123,9 @@ static void settle(struct check *c, bool alive, const char *why)
 	named = removed && *e.name != '\0';
 	log_event(s->log, LOG_INFO, removed ? KIND_REMOVAL : KIND_LIVELINESS,
 		  WAY_NONE, what, &c->id.addr,
-		  "incarnation %" PRIu64 ": %s%s%s", c->id.incarnation, why,
-		  named ? ", name=" : "", named ? e.name : "");
+		  "incarnation %" PRIu64 ", checked by this seed: %s%s%s",
+		  c->id.incarnation, why, named ? ", name=" : "",
+		  named ? e.name : "");
 	if (named)
 		evidence_name(s->evidence, &c->id.addr, e.name);
 	evidence_note(s->evidence, &c->id.addr, "%s: %s",
@@ -188,7 +189,9 @@ static size_t begin_lapsed(struct seed *s, struct identity *out)
 static void say_lapsed(struct seed *s, const struct identity *id)
 {
 	log_event(s->log, LOG_INFO, KIND_LIVELINESS, WAY_NONE, "lapsed",
-		  &id->addr, "incarnation %" PRIu64 ": not renewed",
+		  &id->addr,
+		  "incarnation %" PRIu64 ": did not register again in time; "
+		  "checking whether it is alive",
 		  id->incarnation);
 }
 

@@ -113,13 +113,16 @@ void detail_log(struct log *log, enum log_way way, const struct addr *who,
 {
 	bool news = way == WAY_IN && m->type == MSG_VALUES &&
 		    m->values.records.n > 0;
+	enum log_level level = m->type == MSG_GET_DATA
+				       ? log_sample(log, SERIES_FETCHES)
+				       : LOG_DEBUG;
 	char text[DETAIL_MAX];
 
 	if (news && log_wants(log, LOG_INFO))
 		log_records(log, who, m->values.records);
-	if (news || !log_wants(log, LOG_DEBUG))
+	if (news || !log_wants(log, level))
 		return;
 	detail_print(m, text);
-	log_event(log, LOG_DEBUG, KIND_PLAIN, way, message_name(m->type), who,
-		  "%s", text);
+	log_event(log, level, KIND_PLAIN, way, message_name(m->type), who, "%s",
+		  text);
 }

@@ -10,8 +10,8 @@
 /* "ranges=3 origin=127.0.0.1:4000 seq=1-5 all more"; "" for what has nothing
  * to add to its name. */
 void detail_print(const struct message *m, char out[DETAIL_MAX]);
-/* Logs one line at debug, or at info the keys of the values that arrive. Costs
- * nothing when nobody wants it. */
+/* Logs one line at debug. At info it logs a sample of getData, and the keys of
+ * the values that arrive. Costs nothing when nobody wants it. */
 void detail_log(struct log *log, enum log_way way, const struct addr *who,
 		const struct message *m);
 

@@ -67,7 +67,7 @@ static void note_answer(struct member *me, const struct dial_job *j,
 			const struct msg_peer_reply *r, int64_t rtt_ms)
 {
 	log_event(me->log, log_sample(me->log, SERIES_LINKS), KIND_PEER, WAY_IN,
-		  "Peer Reply", &j->to, "%s, %zu redirects",
+		  "Peer Reply", &j->to, "%s, suggests %zu other peers",
 		  peer_verdict_name(r->verdict), r->redirect.n);
 	evidence_note(me->evidence, &j->to, "dialed: %s, in %lld ms",
 		      peer_verdict_name(r->verdict), (long long)rtt_ms);

@@ -8,6 +8,7 @@
 #ifndef MEMBER_MEMBER_H
 #define MEMBER_MEMBER_H
 
+#include "core/join_verdict.h"
 #include "engine/delivery/subscription.h"
 #include "io/admin/marker.h"
 #include "io/log/log.h"
@@ -40,6 +41,15 @@ struct news {
 	struct identity who;
 	const char *how;  /* static text */
 	size_t neighbors; /* JOIN, LEAVE: as many are left */
+	bool dead;        /* LEAVE: the seeds get a report of its death */
+};
+
+/* Why this peer cannot join, or that it has joined after all. */
+struct join_news {
+	enum join_verdict verdict;
+	struct config_seed seed; /* that gave the verdict */
+	enum err error;          /* of the conversation with it */
+	struct addr own;
 };
 
 /* The program around a member. Any function but `dropped` may be NULL. */
@@ -54,6 +64,8 @@ struct observer {
 	 * figures. */
 	uint64_t (*dropped)(void *ctx);
 	void (*figures)(void *ctx, struct figures *f);
+	/* Once for each verdict, from any thread, with no lock held. */
+	void (*joining)(void *ctx, const struct join_news *n);
 };
 
 struct counters {

@@ -2,6 +2,7 @@
 
 #include "io/net/interfaces.h"
 #include "engine/member/address.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/tunnels.h"
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
@@ -39,6 +40,8 @@ struct standing {
 	bool listed; /* said that it lists me, */
 	bool alone;  /* and nobody else */
 	bool held;
+	enum join_verdict verdict; /* of the last Register, */
+	enum err error;            /* and how that ended */
 	enum company company;
 	bool reached;    /* its host answered, if only with a refusal */
 	uint64_t doubts; /* seeds.doubts when `company` was requested */
@@ -61,6 +64,7 @@ struct seeds {
 	struct standing standings[CONFIG_SEEDS_MAX]; /* (mu) */
 	size_t count;                                /* (mu) of those */
 	struct addr seen_as;  /* (mu) by the last that answered */
+	unsigned told;        /* (mu) a bit for each join_verdict */
 	bool leaving;         /* (mu) */
 	int moved_fd;         /* eventfd: a count changed */
 	struct identity self; /* (mu) valid when leaving */
@@ -344,6 +348,69 @@ void seeds_doubt(struct seeds *s)
 	s->doubts++;
 }
 
+/* --- the verdict on joining ------------------------------------------- */
+
+/* Returns whether the seed will relay for a peer that it cannot reach. */
+static bool offers_relay(const struct seed_job *j,
+			 const struct msg_peer_list *list)
+{
+	return list->relays && config_may_relay(j->seeds->me->config) &&
+	       !addr_is_relayed(&j->own);
+}
+
+/* Fills in the verdict of all seeds, and returns whether the program is to hear
+ * it: a failure unless the peer has neighbors, and a success after a failure.
+ */
+static bool take_verdict_locked(struct seeds *s, bool alone,
+				struct join_news *n) NEEDS(s->mu)
+{
+	enum join_verdict v[CONFIG_SEEDS_MAX] = { JOIN_PENDING };
+	size_t at;
+
+	for (size_t i = 0; i < s->count; i++)
+		v[i] = s->standings[i].verdict;
+	at = join_decisive_seed(v, s->count);
+	if (at == s->count || s->leaving || (s->told & 1U << v[at]) != 0 ||
+	    (v[at] < JOIN_LISTED && !alone) ||
+	    (v[at] == JOIN_LISTED && s->told == 0))
+		return false;
+	s->told |= 1U << v[at];
+	n->verdict = v[at];
+	n->seed = s->standings[at].seed;
+	n->error = s->standings[at].error;
+	return true;
+}
+
+static void tell_verdict(const struct seed_job *j, enum err e,
+			 const struct msg_peer_list *list)
+{
+	struct seeds *s = j->seeds;
+	const struct observer *o = &s->me->observer;
+	struct join_news n = { .own = j->own };
+	struct identity self;
+	struct standing *l;
+	bool alone, news;
+
+	if (o->joining == NULL || j->question == ASK_DEATH ||
+	    (j->question != ASK_REGISTER && e == ERR_OK))
+		return;
+	self = hub_self(s->me->hub);
+	if (!addr_equal(&j->own, &self.addr)) /* it has moved on */
+		return;
+	alone = hub_neighbor_count(s->me->hub) == 0;
+	mutex_lock(&s->mu);
+	l = standing_locked(s, &j->seed);
+	if (l != NULL) {
+		l->verdict = join_judge(e, list, &j->own,
+					e == ERR_OK && offers_relay(j, list));
+		l->error = e;
+	}
+	news = take_verdict_locked(s, alone, &n);
+	mutex_unlock(&s->mu);
+	if (news)
+		o->joining(o->ctx, &n);
+}
+
 /* --- jobs ------------------------------------------------------------- */
 
 static void log_asked(struct seed_job *j, const struct addr *who)
@@ -355,7 +422,7 @@ static void log_asked(struct seed_job *j, const struct addr *who)
 		log_event(log, LOG_INFO, KIND_DEATH, WAY_OUT,
 			  message_name(type), who, "seed=%s address=%s %s",
 			  j->seed.name, addr_text(&j->request.death.id.addr).s,
-			  death_reason_name(j->request.death.reason));
+			  death_reason_explained(j->request.death.reason));
 	} else {
 		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
 			  WAY_OUT, message_name(type), who, "seed=%s",
@@ -388,7 +455,8 @@ static void log_verdict(struct seed_job *j, const struct addr *who,
 	if (list->reachable)
 		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
 			  WAY_IN, "Peer List", who,
-			  "%zu of %llu peers; it sees me as %s and lists me",
+			  "names %zu of %llu peers; it sees me as %s and lists "
+			  "me",
 			  list->peers.n, (unsigned long long)list->count, seen);
 	else if (addr_is_loopback(own) && !addr_is_loopback(&list->you))
 		log_event(log, LOG_WARN, KIND_WARNING, WAY_IN, "Peer List", who,
@@ -396,8 +464,7 @@ static void log_verdict(struct seed_job *j, const struct addr *who,
 			  "other machines cannot reach; choose another address "
 			  "with -l or [peer] listen",
 			  j->seed.name, addr_text(own).s);
-	else if (list->relays && config_may_relay(j->seeds->me->config) &&
-		 !addr_is_relayed(own) && !interfaces_have(&list->you))
+	else if (offers_relay(j, list) && !interfaces_have(&list->you))
 		log_event(
 			log, LOG_INFO, KIND_PLAIN, WAY_IN, "Peer List", who,
 			"%s cannot reach this peer at %s, and offers to relay",
@@ -444,8 +511,8 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 		log_verdict(j, who, &reply->peer_list);
 	else
 		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
-			  WAY_IN, "Peer List", who,
-			  "%zu of %llu peers", reply->peer_list.peers.n,
+			  WAY_IN, "Peer List", who, "names %zu of %llu peers",
+			  reply->peer_list.peers.n,
 			  (unsigned long long)reply->peer_list.count);
 }
 
@@ -617,6 +684,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		say_leave(j->seeds, &known, &self);
 	}
 	pass_on(j, &who, e, &reply);
+	tell_verdict(j, e, &reply.peer_list);
 	if (e == ERR_OK && j->question == ASK_REGISTER && me->is_daemon)
 		j->seeds->review(me, &j->seed, &reply.peer_list.machines, w);
 	message_clear(&reply);

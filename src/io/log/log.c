@@ -286,12 +286,13 @@ enum log_level log_sample(struct log *l, enum log_series series)
 		[SERIES_PINGS] = "Liveliness and Liveliness Reply",
 		[SERIES_SEEDS] = "Register and Peer List",
 		[SERIES_LINKS] = "opening and closing links",
+		[SERIES_FETCHES] = "getData",
 	};
 	int64_t now_ms = clock_ms();
 	uint64_t ended = 0, events;
 
 	if (l == NULL || log_get_level(l) != LOG_INFO ||
-	    now_ms - l->opened_ms < UNSAMPLED_MS)
+	    (series != SERIES_FETCHES && now_ms - l->opened_ms < UNSAMPLED_MS))
 		return LOG_INFO;
 	mutex_lock(&l->mu);
 	if (now_ms >= l->samples[series].end_ms) {

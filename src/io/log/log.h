@@ -39,8 +39,14 @@ enum log_kind {
 	KIND_REMOVAL
 };
 
-/* Events that recur for as long as a process runs, even if it is idle. */
-enum log_series { SERIES_PINGS, SERIES_SEEDS, SERIES_LINKS, LOG_SERIES };
+/* Events that recur for as long as a process runs. */
+enum log_series {
+	SERIES_PINGS,
+	SERIES_SEEDS,
+	SERIES_LINKS,
+	SERIES_FETCHES, /* sampled from the start, as they come in bursts */
+	LOG_SERIES
+};
 
 enum log_way { WAY_IN, WAY_OUT, WAY_NONE };
 

@@ -43,4 +43,7 @@ static inline bool seed_talk_is_test(const struct message *m)
 	       m->reg.id.incarnation == TEST_INCARNATION;
 }
 
+/* Returns the reason's name and its meaning, for the logs of both ends. */
+const char *death_reason_explained(enum death_reason reason);
+
 #endif

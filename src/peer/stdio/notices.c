@@ -4,7 +4,6 @@
 #include "engine/member/report.h"
 
 #include <fcntl.h>
-#include <string.h>
 #include <unistd.h>
 
 void notices_open(struct notices *q)
@@ -12,20 +11,95 @@ void notices_open(struct notices *q)
 	q->open = pipe2(q->fds, O_CLOEXEC | O_NONBLOCK) == 0;
 }
 
+/* Frees the line. It is shorter than PIPE_BUF, so it is never split. */
+static void post(const struct notices *q, struct buf *line)
+{
+	if (!line->failed)
+		(void)!write(q->fds[1], line->data, line->len);
+	buf_free(line);
+}
+
+/* A failed dial is reported to the seeds too, but it proves little: the peer
+ * may be out of reach from here, or its death may be announced already. */
 void notices_post(const struct notices *q, const struct news *n)
 {
 	struct buf line = { 0 };
 
-	/* DEATH_LEFT withdraws an earlier address of this peer. */
-	if (!q->open || n->what != HOOK_DEATH ||
-	    strcmp(n->how, death_reason_name(DEATH_LEFT)) == 0)
+	if (!q->open || !n->dead)
 		return;
 	report_time(&line, clock_wall_ms());
 	buf_fmt(&line, "  peer %s seems dead (%s); reporting it to the seeds\n",
 		addr_text(&n->who.addr).s, n->how);
-	if (!line.failed) /* shorter than PIPE_BUF, so it is never split */
-		(void)!write(q->fds[1], line.data, line.len);
-	buf_free(&line);
+	post(q, &line);
+}
+
+static void put_cause(struct buf *b, const struct join_news *n)
+{
+	const struct config_seed *s = &n->seed;
+
+	if (n->verdict == JOIN_LOOPBACK)
+		buf_fmt(b,
+			"other machines cannot reach this peer: %s is loopback",
+			addr_text(&n->own).s);
+	else if (n->verdict == JOIN_UNREACHABLE)
+		buf_fmt(b, "cannot join: seed %s cannot reach this peer at %s",
+			s->name, addr_text(&n->own).s);
+	else if (n->verdict == JOIN_HUNG_UP)
+		buf_fmt(b, "cannot join: seed %s closes the connection",
+			s->name);
+	else if (n->verdict == JOIN_NO_ANSWER)
+		buf_fmt(b,
+			"cannot join: no seed answers (%s at %s port %u: %s)",
+			s->name, s->host, (unsigned)s->port,
+			err_text(n->error));
+	else
+		buf_fmt(b,
+			"cannot join: seed %s and this peer differ in their %s",
+			s->name,
+			n->verdict == JOIN_OTHER_KEY ? "keys" : "networks");
+}
+
+static const char *remedy(enum join_verdict v, const struct config *c)
+{
+	if (v == JOIN_NO_ANSWER)
+		return "this peer keeps trying; start a seed, or correct "
+		       "[seeds]";
+	if (v == JOIN_HUNG_UP)
+		return "if it has a key, restart with that as [security] "
+		       "key_file";
+	if (v == JOIN_OTHER_KEY)
+		return "restart with the seed's key as [security] key_file";
+	if (v == JOIN_OTHER_NETWORK)
+		return "restart with the seed's value of [peer] network";
+	if (*c->peer.advertise != '\0')
+		return "open that port, or correct [peer] advertise";
+	if (v == JOIN_UNREACHABLE)
+		return "open that port, or correct [peer] listen";
+	if (*c->security.key_file == '\0' && !c->security.insecure)
+		return "restart with [peer] listen = 0.0.0.0:0 and [security] "
+		       "insecure = yes";
+	return "restart with [peer] listen = 0.0.0.0:0";
+}
+
+void notices_post_join(const struct notices *q, const struct join_news *n,
+		       const struct config *c, const char *path)
+{
+	struct buf line = { 0 };
+
+	if (!q->open)
+		return;
+	report_time(&line, clock_wall_ms());
+	buf_str(&line, "  ");
+	if (n->verdict == JOIN_LISTED) {
+		buf_fmt(&line, "joined: seed %s lists this peer\n",
+			n->seed.name);
+	} else {
+		put_cause(&line, n);
+		buf_fmt(&line, "\n          %s in %.1024s\n",
+			remedy(n->verdict, c),
+			path != NULL ? path : "config.ini");
+	}
+	post(q, &line);
 }
 
 int notices_fd(const struct notices *q)

@@ -13,8 +13,12 @@ struct notices {
 
 /* Stays closed if there are no descriptors. */
 void notices_open(struct notices *q);
-/* Posts a line if the news is a death; drops it if the pipe is full. */
+/* Posts a line if a neighbor has died; drops it if the pipe is full. */
 void notices_post(const struct notices *q, const struct news *n);
+/* Posts the cause, and what to change in the file at `path`, if there is one.
+ */
+void notices_post_join(const struct notices *q, const struct join_news *n,
+		       const struct config *c, const char *path);
 /* Returns the descriptor that is readable while lines wait, or -1. */
 int notices_fd(const struct notices *q);
 /* Appends the waiting lines to *out. */

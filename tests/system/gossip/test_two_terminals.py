@@ -1,5 +1,6 @@
 """The terminals of somebody who runs a seed and peers by hand."""
 
+import contextlib
 import fcntl
 import re
 import shlex
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import client
+import hosts
 from net import PEER, SEED, SLOW, free_port, wait_until
 from value_host import ValueHost
 
@@ -25,6 +27,11 @@ def at_prompt(net, terminal):
     screen.process.address = address
     screen.wait(r"^> ?", T)
     return screen
+
+
+def logged_at_prompt(net, screen):
+    port = screen.process.address.rsplit(":", 1)[1]
+    return (net.directory / f"logs/clients/output_{port}.log").read_text()
 
 
 def crash(process):
@@ -78,6 +85,60 @@ def test_a_death_is_not_printed_into_a_pipe(net):
     wait_until(lambda: peer.log_has("in  Death Reply"))
     peer.prompt("dance", "unknown command")
     assert b"dead" not in peer.out()
+
+
+def shown_so_far(screen):
+    """Returns the screen once it has all notices that were posted before this call."""
+    start = len(screen.read())
+    screen.type("dance\n")
+    screen.wait(r"unknown command(?s:.*)> ", T, start)
+    return screen.read()
+
+
+def test_a_peer_without_a_seed_says_so_once_and_then_that_it_has_joined(net, terminal):
+    net.set_up(1)
+    screen = at_prompt(net, terminal)
+    screen.wait(r"cannot join: no seed answers \(node1 at .*: connection refused\)\n"
+                rf".*\[seeds\] in {re.escape(str(net.config))}", T)
+    wait_until(lambda: logged_at_prompt(net, screen).count("does not answer") >= 3)
+    net.seed(0)
+    screen.wait("joined: seed node1 lists this peer", T)
+    assert screen.read().count("cannot join") == 1
+
+
+def test_a_peer_on_loopback_names_the_line_to_change_if_its_seed_is_not(net, terminal):
+    if hosts.why_not():
+        pytest.skip(hosts.why_not())
+    with hosts.Hosts(0), contextlib.closing(net):
+        net.config.write_text(f"[seeds]\nnode1 = {hosts.ROUTER}:5345\n[security]\ninsecure = yes\n")
+        seed = terminal(SEED, "-c", str(net.config), "--log-dir", "logs", "node1")
+        seed.wait("start", T)
+        screen = at_prompt(net, terminal)
+        screen.wait(r"is loopback\n.*\[peer\] listen = 0\.0\.0\.0:0 in ", T)
+        wait_until(lambda: logged_at_prompt(net, screen).count("does not list") >= 3)
+        assert shown_so_far(screen).count("is loopback") == 1
+
+
+def test_a_failed_dial_is_reported_to_the_seeds_but_not_announced(net, terminal):
+    """Otherwise a frozen neighbor, which is dialed again, would die twice."""
+    net.start_seeds(1)
+    gone = net.peer(wait=True)
+    crash(gone)
+    screen = at_prompt(net, terminal)
+    wait_until(lambda: f"address={gone.address} refused" in logged_at_prompt(net, screen))
+    assert "dead" not in shown_so_far(screen)
+
+
+def test_the_default_log_shows_each_message_of_the_original_design(net):
+    net.start_seeds(1)
+    early = ValueHost(net)
+    early.up()
+    early.succeeds("--to", str(early.port), "send", "before the other peer")
+    late = net.peer(wait=True, settings={"liveness.interval": "300ms"})
+    for line in ("out Register", "in  Peer List", "out Peer Request", "in  Peer Reply",
+                 "out getData", "in  Message", "out Liveliness", "in  Liveliness Reply"):
+        late.wait_log(f"{line} ")
+    early.process.wait_log("in  getData ")
 
 
 def test_the_log_counts_the_neighbors(net):

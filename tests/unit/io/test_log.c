@@ -709,6 +709,7 @@ TEST(recurring_events_are_sampled_after_the_first_minutes)
 	make_fixture(&f);
 	start(&f);
 	assert_int_equal(sampled(f.log, SERIES_PINGS), 100);
+	assert_int_equal(sampled(f.log, SERIES_FETCHES), 12);
 	skipped_ms += 300000;
 	assert_int_equal(sampled(f.log, SERIES_PINGS), 12);
 	assert_int_equal(sampled(f.log, SERIES_PINGS), 0);

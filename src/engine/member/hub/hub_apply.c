@@ -215,19 +215,15 @@ static void tell(const struct hub *h, const struct news *n)
 /* --- effects: links come and go --------------------------------------- */
 
 /* routine: a change of links, which says nothing about the neighbor. */
-static void announce_locked(struct hub *h, const struct link *l, enum hook what,
-			    const char *word, const char *how, bool routine)
-	NEEDS(h->mu)
+static void announce_locked(struct hub *h, const struct link *l, struct news n,
+			    const char *word, bool routine) NEEDS(h->mu)
 {
-	const struct news n = { .what = what,
-				.who.addr = l->who,
-				.how = how,
-				.neighbors = node_neighbor_count(h->node) };
-
+	n.who.addr = l->who;
+	n.neighbors = node_neighbor_count(h->node);
 	log_event(h->me->log, LOG_INFO,
 		  routine || h->stopping ? KIND_PEER : KIND_NEIGHBOR, WAY_NONE,
-		  word, &l->who, "%s, %zu neighbor%s now%s%s", how, n.neighbors,
-		  n.neighbors == 1 ? "" : "s",
+		  word, &l->who, "%s, %zu neighbor%s now%s%s", n.how,
+		  n.neighbors, n.neighbors == 1 ? "" : "s",
 		  *l->name != '\0' ? ", name=" : "", l->name);
 	evidence_name(h->me->evidence, &l->who, l->name);
 	if (!h->stopping) /* else it is this peer that leaves */
@@ -243,9 +239,9 @@ static void enter_locked(struct hub *h, struct link *l, uint8_t slot,
 		h->linked_ms = clock_ms();
 	if (node_outlook(h->node).kept)
 		h->me->had_keeper = h->kept = true;
-	announce_locked(h, l, HOOK_JOIN, "join", how,
-			node_neighbor_count(h->node) >
-				h->me->config->overlay.dials);
+	announce_locked(
+		h, l, (struct news){ .what = HOOK_JOIN, .how = how }, "join",
+		node_neighbor_count(h->node) > h->me->config->overlay.dials);
 	evidence_note(h->me->evidence, &l->who, "%s, a neighbor now", how);
 	cond_broadcast(&h->changed);
 }
@@ -258,8 +254,9 @@ static void verdict_locked(struct hub *h, struct work *w,
 	struct message reply = e->say;
 
 	log_event(h->me->log, log_sample(h->me->log, SERIES_LINKS), KIND_PEER,
-		  WAY_OUT, "Peer Reply", &l->who, "%s, %zu redirects",
-		  peer_verdict_name(r->verdict), r->redirect.n);
+		  WAY_OUT, "Peer Reply", &l->who,
+		  "%s, suggests %zu other peers", peer_verdict_name(r->verdict),
+		  r->redirect.n);
 	seeds_copy_name(h->me->seeds, reply.peer_reply.about);
 	reply.peer_reply.time_ms = r->ages ? clock_wall_ms() : 0;
 	reply.peer_reply.brief = l->brief;
@@ -296,6 +293,9 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 	};
 	struct link *l = h->links[e->link];
 	bool left = e->unlink.cause <= UNLINK_BYE_GOT;
+	struct news n = { .what = HOOK_LEAVE,
+			  .how = causes[e->unlink.cause],
+			  .dead = !left && e->unlink.cause != UNLINK_BREACH };
 
 	if (l == NULL)
 		return;
@@ -313,8 +313,7 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 		seeds_note_sign(h->me->seeds, SIGN_RENEWAL);
 	if (e->unlink.cause == UNLINK_BYE_SENT)
 		bye_locked(h, w, l, e->unlink.bye);
-	announce_locked(h, l, HOOK_LEAVE, left ? "leave" : "lost",
-			causes[e->unlink.cause],
+	announce_locked(h, l, n, left ? "leave" : "lost",
 			left && e->unlink.bye != BYE_SHUTDOWN);
 	why_unlinked(h->me, &l->who, e, w->now_ms);
 	if (left)
@@ -409,7 +408,8 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 		log_event(log, none ? LOG_WARN : LOG_INFO,
 			  none ? KIND_WARNING : KIND_START, WAY_NONE,
 			  "registered", NULL,
-			  "%u of %u seeds answered, %zu candidates%s",
+			  "%u of the %u seeds needed for a majority answered, "
+			  "%zu peers to dial%s",
 			  e->joined.answered, e->joined.asked,
 			  e->joined.candidates,
 			  none ? "; trying again until one does" : "");
