@@ -36,7 +36,7 @@ class Network:
                 if a != b:
                     self.links.add(frozenset((a, b)))
         self.seeds = [{"name": f"node{i + 1}", "a": f"127.0.0.1:{5001 + i}", "up": True,
-                       "count": peers, "rtt_us": 200} for i in range(seeds)]
+                       "rtt_us": 200} for i in range(seeds)]
         self.messages = []
 
     def address(self, i):
@@ -66,8 +66,9 @@ class Network:
         listed = list(range(len(self.seeds)))
         peers = [{"a": a, "seeds": listed, "links": ends[a] * peer["up"], **peer}
                  for a, peer in self.peers.items()]
+        seeds = [{"count": len(peers), **seed} if seed["up"] else seed for seed in self.seeds]
         return {"via": self.address(0), "role": "peer", "took_ms": 21, "age_ms": 100,
-                "seeds": self.seeds, "peers": peers, "omitted": 0, "may_say": True,
+                "seeds": seeds, "peers": peers, "omitted": 0, "may_say": True,
                 "messages": self.messages[:50]}
 
     def trace(self, origin):

@@ -10,6 +10,7 @@ import { draw, newPicture } from "./picture.js";
 const TIMEOUT_MS = 10000;
 const SILENT_MS = 3000; // after that long the status stops saying "live"
 const MOST_WAIT_MS = 5000;
+const HIDDEN_MS = 300000; // a hidden tab polls that long, to see why a peer disappears
 const OLD_MS = 500; // an older answer is from the previous round, so poll again soon
 const SOON_MS = 100;
 const TRACE_TIMES = 12; // most polls of a trace, for peers that receive the message late
@@ -17,6 +18,7 @@ const TRACE_TIMES = 12; // most polls of a trace, for peers that receive the mes
 const view = { network: newNetwork(), chosen: "", concern: "", message: null, trace: null };
 const picture = newPicture(byId("picture"), choose);
 let silentSince = 0;
+let seenAt = Date.now();
 let timer = 0;
 let hurried = false;
 
@@ -37,7 +39,7 @@ async function ask(path, options = {}) {
 
 const reason = error => (error.status ? error.message : "The daemon is unreachable.");
 
-// Polls /map every second; less often for a large network, and not while the tab is hidden.
+// Polls /map every second; less often for a large network, and not in a tab that stays hidden.
 async function watch() {
 	clearTimeout(timer);
 	timer = -1;
@@ -61,7 +63,8 @@ async function watch() {
 	}
 	clearTimeout(overdue);
 	redraw();
-	timer = document.hidden ? 0 : setTimeout(watch, wait);
+	seenAt = document.hidden ? seenAt : Date.now();
+	timer = Date.now() - seenAt > HIDDEN_MS ? 0 : setTimeout(watch, wait);
 }
 
 // --- tracing a message

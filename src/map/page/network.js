@@ -5,6 +5,7 @@ import { number, plural } from "./dom.js";
 
 const NEW_MS = 6000; // how long a link is shown as new or as ended
 const GONE_MS = 20000; // how long a peer that has left stays in the picture
+const CUT_OFF_MS = 900000; // the same for a peer that may be behind a partition
 const ONE_SIDED_MS = 2500; // one end reports a new link before the other
 const DIFFERENT_MS = 5000; // a write reaches some machines before others
 const SLOW_US = 50000;
@@ -92,10 +93,28 @@ function updatePeer(network, fresh, addresses, now) {
 		"restarted" : "";
 }
 
+// Returns whether the answer has all peers that the seeds list. It lacks those of a seed that is
+// late, and those that a seed is verifying.
+function hasAllListed({ seeds, peers }) {
+	const shown = i => peers.filter(peer => (peer.seeds || []).includes(i)).length;
+	return seeds.some(seed => seed.up) &&
+		seeds.every(({ count }, i) => !(count > shown(i) && count <= LIST_MOST));
+}
+
+// Returns whether a peer that the answer omits may still run. The seeds also remove a peer that is
+// behind a partition, but a question to that one times out instead of being refused.
+function mayBeCutOff(peer, allListed, now) {
+	if (peer.state === "silent" && now - peer.since > CUT_OFF_MS)
+		return false;
+	return peer.state === "silent" && peer.why ? peer.why !== "refused" : !allListed;
+}
+
 function updatePeers(network, answer, now) {
 	const changes = { joined: [], back: [], silent: [], restarted: [], gone: [] };
 	const addresses = answer.peers.map(peer => peer.a);
 	const listed = new Set(addresses);
+	const names = new Set(answer.peers.map(peer => peer.name).filter(Boolean));
+	const allListed = hasAllListed(answer);
 	for (const fresh of answer.peers) {
 		const change = updatePeer(network, fresh, addresses, now);
 		if (change)
@@ -104,13 +123,19 @@ function updatePeers(network, answer, now) {
 	for (const peer of network.peers.values()) {
 		if (listed.has(peer.a))
 			continue;
-		if (peer.state !== "gone") {
-			changes.gone.push(peer);
-			Object.assign(peer, { state: "gone", since: now, neighbors: [], seeds: [],
-				values: null, differs: false, unequalSince: 0 });
-		} else if (now - peer.since > GONE_MS) {
-			network.peers.delete(peer.a);
+		if (peer.state === "gone") {
+			if (now - peer.since > GONE_MS)
+				network.peers.delete(peer.a);
+			continue;
 		}
+		const hasMoved = names.has(peer.name);
+		const state = !hasMoved && mayBeCutOff(peer, allListed, now) ? "silent" : "gone";
+		if (state !== peer.state) {
+			changes[state].push(peer);
+			Object.assign(peer, { state, since: now, why: "" });
+		}
+		Object.assign(peer, { neighbors: [], seeds: [], values: null, differs: false,
+			unequalSince: 0 });
 	}
 	return changes;
 }
