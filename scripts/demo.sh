@@ -73,7 +73,8 @@ pause() {
 
 # --- start and stop
 
-DAEMON_OPTIONS=(--set peer.message_interval=30s) # time to read what is said
+# Leaves time to read what is said. The messages of many peers would bury yours.
+DAEMON_OPTIONS=(--set "peer.message_interval=$((10#$peers > 10 ? 0 : 30))s")
 SEED_OPTIONS=() # if the seeds have moved
 logs=bin # where the daemons log
 directory=$(mktemp -d "${TMPDIR:-/tmp}/seedpeer-demo.XXXXXX")

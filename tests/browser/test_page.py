@@ -85,6 +85,22 @@ def test_a_death_is_seen_and_the_others_stay(page, mock):
     assert ":4004 is gone" in page.text("#events")
 
 
+def test_a_peer_that_timed_out_stays_until_it_returns_elsewhere(page, mock):
+    network = mock(8)
+    peers = network.network.peers
+    peers["127.0.0.1:4002"]["name"] = "web"
+    page.open(network.url)
+    page.wait("all('.peer.up').length === 8")
+    for port, why in ((4002, "no answer"), (4003, "no answer"), (4004, "refused")):
+        peers[f"127.0.0.1:{port}"].update(up=False, why=why)
+    page.wait("all('.peer.silent').length === 3")
+    for port in (4002, 4003, 4004):
+        network.network.kill(f"127.0.0.1:{port}")
+    peers["127.0.0.1:4005"]["name"] = "web"
+    page.wait("all('.peer.gone').length === 2")
+    assert page.text(".peer.silent .name") == ":4003 unreachable"
+
+
 def test_a_daemon_that_stops_and_returns(page, mock):
     network = mock(8)
     page.open(network.url)
