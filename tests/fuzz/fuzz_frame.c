@@ -56,6 +56,13 @@ enum err sock_recv(int fd, void *buf, size_t cap, size_t *got,
 	return ERR_OK;
 }
 
+enum log_level log_sample(struct log *log, enum log_series series)
+{
+	(void)log;
+	(void)series;
+	return LOG_DEBUG;
+}
+
 bool log_wants(const struct log *l, enum log_level level)
 {
 	(void)l;
