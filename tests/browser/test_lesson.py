@@ -5,6 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
 from net import wait_until
 from test_live_network import count, with_page
 
@@ -116,6 +117,7 @@ def healed(page, tab, prompts):
     assert re.search(r"hops?, [0-9.]+ m?s", page.text("#rows"))
 
 
+@pytest.mark.slow
 def test_the_lesson_matches_the_screen(page, net):
     settings, url = with_page(net)
     seeds = net.start_seeds(3, **TIMERS)
