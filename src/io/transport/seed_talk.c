@@ -124,15 +124,3 @@ bool seed_talk_is_open(const struct addr *seed, const struct addr *asker,
 	talk_close(&t);
 	return true;
 }
-
-const char *death_reason_explained(enum death_reason reason)
-{
-	static const char *const texts[] = {
-		[DEATH_LEFT] = "left (it gave up this address)",
-		[DEATH_SILENT] = "silent (it did not answer in time)",
-		[DEATH_RESET] = "reset (its connection broke)",
-		[DEATH_REFUSED] = "refused (nothing listens there)",
-	};
-
-	return texts[reason];
-}

@@ -44,6 +44,16 @@ static inline bool seed_talk_is_test(const struct message *m)
 }
 
 /* Returns the reason's name and its meaning, for the logs of both ends. */
-const char *death_reason_explained(enum death_reason reason);
+static inline const char *death_reason_explained(enum death_reason reason)
+{
+	static const char *const texts[] = {
+		[DEATH_LEFT] = "left (it gave up this address)",
+		[DEATH_SILENT] = "silent (it did not answer in time)",
+		[DEATH_RESET] = "reset (its connection broke)",
+		[DEATH_REFUSED] = "refused (nothing listens there)",
+	};
+
+	return texts[reason];
+}
 
 #endif
