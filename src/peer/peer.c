@@ -93,6 +93,14 @@ static void on_joining(void *ctx, const struct join_news *n)
 			  p->options->config_path);
 }
 
+static bool is_alone(void *ctx, struct addr *self)
+{
+	struct hub *hub = ((struct peer *)ctx)->run.member.hub;
+
+	*self = hub_self(hub).addr;
+	return hub_neighbor_count(hub) == 0;
+}
+
 /* This peer does not print its own messages. Neither does a later run with
  * --since-last, which cannot know the address that they were published under.
  */
@@ -300,7 +308,7 @@ static enum err open_runtime(struct peer *p, struct buf *why)
 		.profile = &p->profile,
 		.sub = p->sub,
 		.observer = { p, on_news, on_published, on_withdrawn, is_ending,
-			      dropped, tell_figures, on_joining },
+			      dropped, tell_figures, on_joining, is_alone },
 		.resume = { "printed", p->out_fd, RECORD_MS, RETRY_MS, is_idle,
 			    p },
 		.ctx = p,

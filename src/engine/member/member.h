@@ -66,6 +66,8 @@ struct observer {
 	void (*figures)(void *ctx, struct figures *f);
 	/* Once for each verdict, from any thread, with no lock held. */
 	void (*joining)(void *ctx, const struct join_news *n);
+	/* With `joining`: whether it has no neighbor, and its address. */
+	bool (*is_alone)(void *ctx, struct addr *self);
 };
 
 struct counters {

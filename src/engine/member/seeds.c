@@ -2,7 +2,6 @@
 
 #include "io/net/interfaces.h"
 #include "engine/member/address.h"
-#include "engine/member/hub/hub.h"
 #include "engine/member/tunnels.h"
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
@@ -387,17 +386,16 @@ static void tell_verdict(const struct seed_job *j, enum err e,
 	struct seeds *s = j->seeds;
 	const struct observer *o = &s->me->observer;
 	struct join_news n = { .own = j->own };
-	struct identity self;
+	struct addr self;
 	struct standing *l;
 	bool alone, news;
 
 	if (o->joining == NULL || j->question == ASK_DEATH ||
 	    (j->question != ASK_REGISTER && e == ERR_OK))
 		return;
-	self = hub_self(s->me->hub);
-	if (!addr_equal(&j->own, &self.addr)) /* it has moved on */
+	alone = o->is_alone(o->ctx, &self);
+	if (!addr_equal(&j->own, &self)) /* it has moved on */
 		return;
-	alone = hub_neighbor_count(s->me->hub) == 0;
 	mutex_lock(&s->mu);
 	l = standing_locked(s, &j->seed);
 	if (l != NULL) {

@@ -106,6 +106,7 @@ def test_a_peer_without_a_seed_says_so_once_and_then_that_it_has_joined(net, ter
     assert screen.read().count("cannot join") == 1
 
 
+@pytest.mark.hosts
 def test_a_peer_on_loopback_names_the_line_to_change_if_its_seed_is_not(net, terminal):
     if hosts.why_not():
         pytest.skip(hosts.why_not())
