@@ -96,8 +96,14 @@ static void try_answer(char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	char *call = strndup((const char *)data, size), *answer = strdup(call);
+	char *call = calloc(1, size + 1), *answer = calloc(1, size + 1);
 
+	if (call == NULL || answer == NULL)
+		abort();
+	if (size > 0) {
+		memcpy(call, data, size);
+		memcpy(answer, data, size);
+	}
 	try_call(call);
 	try_answer(answer);
 	try_log((const char *)data, size);
