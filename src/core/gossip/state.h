@@ -38,8 +38,8 @@ struct walk {
 	uint64_t nonce; /* of the last ping before those sums */
 };
 
-/* What a neighbor asked for and did not get yet, and what it got since its
- * outbox was last seen empty. */
+/* A neighbor's requested ranges that are not sent yet, and the messages and
+ * bytes that were sent to it since its outbox was last empty. */
 struct answers {
 	struct range *v; /* n ranges from first on */
 	size_t first, n, cap;
@@ -58,7 +58,7 @@ struct want_backlog {
 	int64_t tried_ms; /* when room was looked for last */
 };
 
-/* What flows along a link. */
+/* The gossip state of one link, such as acknowledgements and its tree role. */
 struct feed {
 	/* own messages first .. last that were queued on it without a hole;
 	 * last 0: none */

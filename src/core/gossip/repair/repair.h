@@ -55,9 +55,9 @@ void want_backlog_forget_link(struct step *s, uint8_t slot);
 
 /* --- pull.c: fetching what is missing (R9, R10, R16) ---------------------- */
 
-/* What is known of a message that came: who else has it, and whether it was
- * asked for along the link it came by: with the run, or because that link held
- * it when it came up. */
+/* The fetch state of a message that has just arrived: the links that announced
+ * it, and whether it was requested from the delivering link with a graft, or as
+ * part of that link's first inventory (history). */
 struct pulled {
 	link_set announced;
 	bool graft, history;
@@ -80,7 +80,7 @@ struct pulled pull_took(struct step *s, uint8_t slot, const struct slice *v);
 void pull_live(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
 /* Message seq of r came by that link, maybe leaving a hole below it (R16). */
 void pull_hole(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
-/* Nobody will bring these any more. */
+/* Gives up these seqs as lost, because no neighbor can supply them. */
 void pull_lost(struct step *s, struct origin *r, uint64_t first, uint64_t last);
 void pull_link_up(struct step *s);
 void pull_link_down(struct step *s, uint8_t slot);
