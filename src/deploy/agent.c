@@ -11,6 +11,7 @@
 #include "deploy/root/serve.h"
 #include "deploy/root/stand_in.h"
 #include "deploy/root/trust.h"
+#include "io/os/clock.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -26,7 +27,7 @@
 
 #define SYSTEM_STATE "/var/lib/seedpeer-deploy"
 #define FAREWELL_MS 5000 /* for the last writes of a process */
-#define RESPAWN_MS 1000
+#define RESPAWN_MAX_MS 30000
 
 struct child {
 	pid_t pid;
@@ -98,6 +99,7 @@ static int run_responder(int installer, int stop_fd, const struct lifeline *l,
 {
 	static struct responder r;
 	struct pollfd end = { STDIN_FILENO, POLLIN, 0 };
+	struct backoff respawn = { 0 };
 	struct child messenger;
 	bool over;
 
@@ -114,7 +116,10 @@ static int run_responder(int installer, int stop_fd, const struct lifeline *l,
 		close(messenger.channel);
 		if (!over)
 			SAY("the messenger has ended; starting another");
-	} while (!over && poll(&end, 1, RESPAWN_MS) == 0);
+		if (clock_ms() > respawn.due_ms + RESPAWN_MAX_MS)
+			respawn.pause_ms = 0;
+		backoff_extend(&respawn, clock_ms(), RESPAWN_MAX_MS);
+	} while (!over && poll(&end, 1, (int)respawn.pause_ms) == 0);
 	return EXIT_DONE;
 }
 
