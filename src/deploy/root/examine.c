@@ -30,11 +30,15 @@ static void stop_at_next_phase(const char *state)
 		SAY("cannot watch %s for installations: %m", state);
 }
 
-/* Exits instead if the examination was interrupted. */
+/* Exits instead if the examination was interrupted. A socket that was closed
+ * before stop_at_event has caused no signal. */
 static void send_answer(const struct examiner *x, enum verdict result,
 			const char *body)
 {
-	if (poll(&(struct pollfd){ x->stop_fd, POLLIN, 0 }, 1, 0) > 0)
+	struct pollfd fds[] = { { x->stop_fd, POLLIN, 0 },
+				{ x->socket, 0, 0 } };
+
+	if (poll(fds, 2, 0) > 0)
 		_exit(EXIT_FAILURE);
 	channel_send_answer(x->socket, result, body);
 }

@@ -4,6 +4,7 @@
 
 #include "test.h"
 
+#include "deploy/root/examine.h"
 #include "deploy/root/install.h"
 #include "deploy/root/mailbox.h"
 #include "deploy/root/run.h"
@@ -186,6 +187,24 @@ TEST(a_withdrawn_examination_ends_and_is_followed_by_a_rest)
 	now_ms += 1;
 	assert_string_not_equal(ask(&r, CHECK).text, "");
 	assert_int_equal(waitpid(r.examiner, NULL, 0), r.examiner);
+}
+
+TEST(an_examination_that_is_withdrawn_before_its_start_ends)
+{
+	int ends[2], status = 0;
+	pid_t pid;
+
+	records = &hung;
+	assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends), 0);
+	close(ends[1]);
+	if ((pid = fork()) == 0) {
+		examine_targets(&(struct examiner){ ends[0], catch_sigterm(),
+						    .state = "/proc" });
+		_exit(EXIT_SUCCESS);
+	}
+	close(ends[0]);
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_int_equal(WEXITSTATUS(status), EXIT_FAILURE);
 }
 
 TEST(a_replaced_record_ends_the_examination)
