@@ -130,10 +130,10 @@ TEST(the_only_seed_gets_all_the_time_to_turn_out_moved)
 
 	put("only", HEAD "127.0.0.1\n");
 	silent = getpid();
-	lookup_limit(300);
+	lookup_limit(LOOKUP_GUESS_MS);
 	assert_int_equal(find("only", 0), 1);
 	assert_false(lookup_has_moved("only", &old, NULL, INT64_MAX, &no));
-	assert_true(clock_ms() - began_ms >= 300);
+	assert_true(clock_ms() - began_ms >= LOOKUP_GUESS_MS);
 	lookup_limit(INT32_MAX);
 	answer = "1";
 	silent = 0;
