@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -241,6 +242,19 @@ static bool note_pending(void *sender, const struct range *numbers,
 	return s->error == 0;
 }
 
+/* Removes the pending line of an unsent message, whose seq will go to another
+ * one. It first breaks the line's checksum, which needs no memory or room. */
+static bool withdraw(struct sender *s)
+{
+	const char *path = state_path(s->state, s->file);
+	struct stat st;
+
+	if (s->next.message.last != 0 && stat(path, &st) == 0)
+		(void)!truncate(path, st.st_size - 1);
+	s->next.message = (struct range){ 0 };
+	return write_entry(s, &s->log.last, false, true) == 0;
+}
+
 static enum rpc_status publish_next(struct rpc_call *c, struct sender *s)
 {
 	struct proxy proxy = { .numbered = note_pending, .ctx = s };
@@ -259,9 +273,7 @@ static enum rpc_status publish_next(struct rpc_call *c, struct sender *s)
 					"stalls");
 		if (s->error != 0)
 			return fail_file(c, s, strerror(s->error));
-		/* Its seq will go to another message. */
-		if (write_entry(s, &s->log.last, false, true) != 0 ||
-		    e != ERR_REFUSED)
+		if (!withdraw(s) || e != ERR_REFUSED)
 			status = rpc_fail(c, RPC_UNAVAILABLE,
 					  "not published: %s", err_text(e));
 	}
