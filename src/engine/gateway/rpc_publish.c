@@ -2,7 +2,6 @@
 
 #include "engine/gateway/acks.h"
 #include "engine/member/hub/hub.h"
-#include "engine/values/machines.h"
 #include "io/os/clock.h"
 #include "wire/record.h"
 
@@ -64,27 +63,14 @@ void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 	}
 }
 
-/* A daemon that the seeds list alone acknowledges its own messages, but they
- * still wait for any other machine that it knows. So without a neighbor, a
- * message counts as queued unless this is the only machine. */
-static bool is_queued(struct member *me, const struct range *sent, bool unsaved)
-{
-	struct outlook node = hub_outlook(me->hub);
-
-	if (!node.kept)
-		return !node.single || machines_count(me) > 1;
-	if (!identity_equal(&sent->run, &node.self))
-		return node.unacked > 0;
-	return sent->last > node.taken || (node.outage && !unsaved);
-}
-
 enum rpc_status rpc_describe(struct rpc_call *c, const struct range *sent,
 			     const struct hash *id)
 {
 	struct member *me = c->client.me;
+	struct outlook node = hub_outlook(me->hub);
 	bool unsaved = journal_state(me->journal).failing;
 	bool clock_off = c->request->ttl_ms != 0 && hub_clock_is_off(me->hub);
-	bool queued = is_queued(me, sent, unsaved);
+	bool queued = acks_is_queued(me, &node, sent, unsaved);
 
 	if (id != NULL)
 		buf_fmt(&c->lines, "{\"id\":\"%s\",", hash_text(*id).s);
@@ -108,7 +94,7 @@ enum rpc_status rpc_fail_unconfirmed(struct rpc_call *c)
 static bool await_acknowledgement(const struct rpc_call *c, uint64_t seq)
 {
 	struct member *me = c->client.me;
-	struct acks a = { .given = seq, .awaited = seq };
+	struct acks a = { .given = seq, .awaited = seq, .syncs_alone = true };
 
 	do {
 		struct outlook node = hub_outlook(me->hub);

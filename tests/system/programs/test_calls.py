@@ -100,7 +100,7 @@ def test_receipts_name_who_has_it_and_an_offline_message_is_queued(net, seedpeer
         office.down()
         shop.wait_status(neighbors=0)
         queued = peer.publish("cake", sender="till", number=1)
-        assert queued.queued and peer.publish("bun").queued
+        assert queued.queued and peer.publish("bun").queued and shop.post("pie")["queued"]
         assert outcomes(peer.confirm(queued)) == (True, {"shop": "ok"})
         wait_until(lambda: outcomes(peer.confirm(queued, all=True, timeout=1)) == (
             False, {"office": "absent", "shop": "ok"}))
