@@ -84,6 +84,9 @@ def test_c(net, sockets):
 
 
 def test_receipts_name_who_has_it_and_an_offline_message_is_queued(net, seedpeer, monkeypatch):
+    def confirm_briefly():
+        with contextlib.suppress(TimeoutError):  # the daemon may be paused
+            return outcomes(peer.confirm(queued, all=True, timeout=1))
     seed, = net.start_seeds(1)
     office, shop = machine(net, "office"), machine(net, "shop")
     shop.wait_status(neighbors=1)
@@ -102,8 +105,7 @@ def test_receipts_name_who_has_it_and_an_offline_message_is_queued(net, seedpeer
         queued = peer.publish("cake", sender="till", number=1)
         assert queued.queued and peer.publish("bun").queued and shop.post("pie")["queued"]
         assert outcomes(peer.confirm(queued)) == (True, {"shop": "ok"})
-        wait_until(lambda: outcomes(peer.confirm(queued, all=True, timeout=1)) == (
-            False, {"office": "absent", "shop": "ok"}))
+        wait_until(lambda: confirm_briefly() == (False, {"office": "absent", "shop": "ok"}))
         seed.kill()
         shop.restart()
         again = peer.publish("cake", sender="till", number=1)
