@@ -410,6 +410,9 @@ static void on_failed(struct step *s, const struct dial *d,
 	/* R4: only what a seed listed; others know nothing of it anyway. */
 	if (!addr_is_none(&d->to.via) || d->purpose == DIAL_CHECK)
 		return;
+	/* Such an address may be that of a peer on the seed's host. */
+	if (s->m->registration.seen_outside && addr_is_loopback(&id.addr))
+		return;
 	if (result == DIAL_REFUSED)
 		registration_report(s, &id, DEATH_REFUSED);
 	else if (result == DIAL_TIMEOUT)

@@ -657,6 +657,29 @@ TEST(a_listed_peer_that_does_not_answer_is_reported)
 	}
 }
 
+TEST(a_loopback_address_from_a_seed_on_another_host_is_not_reported)
+{
+	const struct addr peers[] = { number_addr(1), host_addr(3, 1000) };
+
+	for (size_t i = 0; i < COUNT_OF(peers); i++) {
+		struct fixture *f = fixture_new(1);
+		struct msg_peer_list list = { .peers = { &peers[i], 1 },
+					      .count = 1,
+					      .registered = true,
+					      .you = host_addr(2, 1000) };
+
+		start(f);
+		step(f, &(struct event){ .kind = EV_SEED,
+					 .seed = { .question = ASK_REGISTER,
+						   .answered = true,
+						   .list = &list } });
+		dial_fails(f, any_dial(f)->id, DIAL_REFUSED);
+		assert_int_equal(tick_until(f, EF_DEATH, 300),
+				 !addr_is_loopback(&peers[i]));
+		fixture_free(f);
+	}
+}
+
 TEST(who_said_it_stops_is_not_dialed_while_seeds_list_it)
 {
 	struct fixture *f = fixture_with_links(2);
