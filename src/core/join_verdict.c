@@ -35,3 +35,10 @@ size_t join_decisive_seed(const enum join_verdict *v, size_t n)
 		return best;
 	return n;
 }
+
+bool join_is_news(enum join_verdict v, unsigned told, bool alone)
+{
+	if ((told & 1U << v) != 0)
+		return false;
+	return v == JOIN_LISTED ? told != 0 : alone || v == JOIN_LOOPBACK;
+}

@@ -23,5 +23,9 @@ enum join_verdict join_judge(enum err e, const struct msg_peer_list *list,
 /* Returns the index of the seed whose verdict stands for all n, or n while a
  * seed that is still to answer may list the peer. */
 size_t join_decisive_seed(const enum join_verdict *v, size_t n);
+/* Returns whether to tell the user a verdict: a failure unless the peer has
+ * neighbors, a success after a failure, and each only once. `told` has a bit
+ * for each verdict that was told. */
+bool join_is_news(enum join_verdict v, unsigned told, bool alone);
 
 #endif

@@ -357,9 +357,7 @@ static bool offers_relay(const struct seed_job *j,
 	       !addr_is_relayed(&j->own);
 }
 
-/* Fills in the verdict of all seeds, and returns whether the program is to hear
- * it: a failure unless the peer has neighbors, and a success after a failure.
- */
+/* Fills in the verdict of all seeds, and returns whether it is news. */
 static bool take_verdict_locked(struct seeds *s, bool alone,
 				struct join_news *n) NEEDS(s->mu)
 {
@@ -369,9 +367,8 @@ static bool take_verdict_locked(struct seeds *s, bool alone,
 	for (size_t i = 0; i < s->count; i++)
 		v[i] = s->standings[i].verdict;
 	at = join_decisive_seed(v, s->count);
-	if (at == s->count || s->leaving || (s->told & 1U << v[at]) != 0 ||
-	    (v[at] < JOIN_LISTED && !alone) ||
-	    (v[at] == JOIN_LISTED && s->told == 0))
+	if (at == s->count || s->leaving ||
+	    !join_is_news(v[at], s->told, alone))
 		return false;
 	s->told |= 1U << v[at];
 	n->verdict = v[at];

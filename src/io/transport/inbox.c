@@ -160,6 +160,9 @@ const char *inbox_breach(struct inbox *in, enum err e)
 {
 	switch (e) {
 	case ERR_VERSION:
+		if (in->opened - in->start >= CHANNEL_HELLO_BYTES &&
+		    channel_is_hello((const uint8_t *)in->raw.data + in->start))
+			return "connected with a key, but this side has none";
 		snprintf(in->breach, sizeof in->breach,
 			 "protocol version %u instead of %u",
 			 (unsigned)(uint8_t)in->raw.data[in->start],

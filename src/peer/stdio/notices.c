@@ -53,10 +53,10 @@ static void put_cause(struct buf *b, const struct join_news *n)
 			s->name, s->host, (unsigned)s->port,
 			err_text(n->error));
 	else
-		buf_fmt(b,
-			"cannot join: seed %s and this peer differ in their %s",
-			s->name,
-			n->verdict == JOIN_OTHER_KEY ? "keys" : "networks");
+		buf_fmt(b, "cannot join: seed %s %s", s->name,
+			n->verdict == JOIN_OTHER_KEY
+				? "has another key, or none"
+				: "is in another network");
 }
 
 static const char *remedy(enum join_verdict v, const struct config *c)
@@ -68,7 +68,7 @@ static const char *remedy(enum join_verdict v, const struct config *c)
 		return "if it has a key, restart with that as [security] "
 		       "key_file";
 	if (v == JOIN_OTHER_KEY)
-		return "restart with the seed's key as [security] key_file";
+		return "restart both with the same key as [security] key_file";
 	if (v == JOIN_OTHER_NETWORK)
 		return "restart with the seed's value of [peer] network";
 	if (*c->peer.advertise != '\0')

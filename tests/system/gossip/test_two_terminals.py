@@ -130,6 +130,18 @@ def test_a_failed_dial_is_reported_to_the_seeds_but_not_announced(net, terminal)
     assert "dead" not in shown_so_far(screen)
 
 
+def test_a_frozen_neighbor_is_announced(net, terminal):
+    net.start_seeds(1, liveness__timeout="3s")
+    frozen = net.peer(wait=True)
+    screen = at_prompt(net, terminal)
+    wait_until(lambda: f"join {frozen.address} " in logged_at_prompt(net, screen))
+    frozen.send_signal(signal.SIGSTOP)
+    try:
+        screen.wait(rf"peer {frozen.address} seems dead \(silent\)", T)
+    finally:
+        crash(frozen)
+
+
 def test_the_default_log_shows_each_message_of_the_original_design(net):
     net.start_seeds(1)
     early = ValueHost(net)

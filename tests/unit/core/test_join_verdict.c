@@ -65,3 +65,25 @@ TEST(a_failure_stands_only_if_no_other_seed_may_list_the_peer)
 		assert_int_equal(join_decisive_seed(rows[i].v, 3),
 				 rows[i].seed);
 }
+
+TEST(a_verdict_is_told_once_and_only_if_it_matters)
+{
+	static const struct {
+		enum join_verdict v;
+		unsigned told;
+		bool alone, news;
+	} rows[] = {
+		{ JOIN_NO_ANSWER, 0, true, true },
+		{ JOIN_NO_ANSWER, 0, false, false },
+		{ JOIN_NO_ANSWER, 1U << JOIN_NO_ANSWER, true, false },
+		{ JOIN_OTHER_KEY, 1U << JOIN_NO_ANSWER, true, true },
+		{ JOIN_LISTED, 0, true, false },
+		{ JOIN_LISTED, 1U << JOIN_NO_ANSWER, false, true },
+		{ JOIN_LOOPBACK, 0, false, true },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		assert_int_equal(
+			join_is_news(rows[i].v, rows[i].told, rows[i].alone),
+			rows[i].news);
+}

@@ -177,6 +177,16 @@ FIXTURE_TEST(a_breach_comes_with_its_reason)
 	assert_true(strlen(f->talk.why) > 0);
 }
 
+FIXTURE_TEST(a_handshake_on_a_plain_connection_is_named)
+{
+	static const uint8_t hello[CHANNEL_HELLO_BYTES] = { 0xd5, 'S', 'n',
+							    'P' };
+
+	assert_ok(sock_send(f->far_fd, hello, sizeof hello, SOON));
+	expect_refused(&f->talk, ERR_VERSION);
+	assert_non_null(strstr(f->talk.why, "connected with a key"));
+}
+
 FIXTURE_TEST(a_stranger_may_say_little)
 {
 	static const uint8_t head[] = { 1, 0, 0, 0, 0, 0, 2, 1 };
