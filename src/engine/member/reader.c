@@ -472,7 +472,8 @@ void reader_run(struct member *me, struct link *l)
 		    link_fault(l) == LINK_SLOW ? DOWN_SLOW : DOWN_RESET);
 	link_close(l);
 	log_event(me->log, log_sample(me->log, SERIES_LINKS), KIND_PLAIN,
-		  WAY_NONE, "closed", &l->who, "%s", "");
+		  WAY_NONE, "closed", &l->who, "%s",
+		  "the link's connection has ended");
 }
 
 void reader_serve(void *arg, struct conn *c)

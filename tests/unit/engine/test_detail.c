@@ -67,3 +67,28 @@ TEST(the_longest_fits)
 	detail_print(&have, got);
 	assert_non_null(strstr(got, " all more"));
 }
+
+static void count_line(void *ctx, int level, const char *line)
+{
+	(void)level;
+	*(int *)ctx += strstr(line, "getData") != NULL;
+}
+
+TEST(the_default_log_has_a_sample_of_get_data)
+{
+	struct config_log settings = { .level = LOG_INFO };
+	struct message m = { .type = MSG_GET_DATA };
+	struct addr who = run(1).addr;
+	int lines = 0;
+	struct log_options o = { .path = "",
+				 .config = &settings,
+				 .take = count_line,
+				 .ctx = &lines };
+	struct log *log;
+
+	assert_int_equal(log_open(&log, &o), ERR_OK);
+	for (int i = 0; i < 100; i++)
+		detail_log(log, WAY_IN, &who, &m);
+	log_close(log);
+	assert_int_equal(lines, 12);
+}

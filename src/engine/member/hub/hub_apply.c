@@ -408,10 +408,11 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 		log_event(log, none ? LOG_WARN : LOG_INFO,
 			  none ? KIND_WARNING : KIND_START, WAY_NONE,
 			  "registered", NULL,
-			  "%u of the %u seeds needed for a majority answered, "
-			  "%zu peers to dial%s",
-			  e->joined.answered, e->joined.asked,
+			  "%u of %u seeds answered (a majority is %u), "
+			  "%zu peer%s to dial%s",
+			  e->joined.answered, e->joined.asked, e->joined.asked,
 			  e->joined.candidates,
+			  e->joined.candidates == 1 ? "" : "s",
 			  none ? "; trying again until one does" : "");
 	}
 }
