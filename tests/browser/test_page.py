@@ -99,6 +99,35 @@ def test_a_peer_that_timed_out_stays_until_it_returns_elsewhere(page, mock):
     peers["127.0.0.1:4005"]["name"] = "web"
     page.wait("all('.peer.gone').length === 2")
     assert page.text(".peer.silent .name") == ":4003 unreachable"
+    page.open(network.url)
+    page.wait("all('.peer.up').length === 5")
+    assert page.text(".peer.silent .name") == ":4003 unreachable"
+
+
+# Shows the model a peer in the given state, and then omits it. Returns its state after the delay.
+OMITTED = """
+const [state, listed, delay] = arguments;
+return import("./network.js").then(({ newNetwork, update }) => {
+    const network = newNetwork();
+    const answer = (peers, count) => ({ peers, seeds: [{ a: "s:1", up: true, count }] });
+    update(network, answer([{ a: "p:1", seeds: [0], ...state }], 1), 0);
+    update(network, answer([], listed), delay);
+    return network.peers.get("p:1").state;
+});
+"""
+
+
+def test_an_omitted_peer_is_gone_unless_it_may_be_cut_off(page, mock):
+    page.open(mock(1).url)
+    for state, listed, delay_ms, shown in (
+            ({"up": True}, 0, 1000, "gone"),
+            ({"up": True}, 1, 1000, "silent"),  # the seed is verifying it
+            ({"why": "no answer"}, 0, 600_000, "silent"),
+            ({"why": "no answer"}, 0, 1000_000, "gone"),
+            ({"why": "refused"}, 0, 1000, "gone"),
+            ({"why": "connection reset"}, 0, 1000, "gone"),
+            ({"why": "closed by the other side"}, 0, 1000, "gone")):
+        assert page.run(OMITTED, state, listed, delay_ms) == shown, (state, listed, delay_ms)
 
 
 def test_a_daemon_that_stops_and_returns(page, mock):

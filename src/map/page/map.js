@@ -39,6 +39,23 @@ async function ask(path, options = {}) {
 
 const reason = error => (error.status ? error.message : "The daemon is unreachable.");
 
+// The daemon forgets peers that are behind a partition, so the tab keeps them across a reload.
+function saveUnreachable() {
+	const { complete, via, peers } = view.network;
+	if (complete)
+		sessionStorage.setItem("unreachable", JSON.stringify(
+			{ via, peers: [...peers].filter(([, peer]) => peer.state === "silent") }));
+}
+
+function savedUnreachable(via) {
+	try {
+		const saved = JSON.parse(sessionStorage.getItem("unreachable"));
+		return new Map(saved && saved.via === via ? saved.peers : []);
+	} catch (error) {
+		return new Map(); // the browser may forbid storage
+	}
+}
+
 // Polls /map every second; less often for a large network, and not in a tab that stays hidden.
 async function watch() {
 	clearTimeout(timer);
@@ -52,6 +69,8 @@ async function watch() {
 	try {
 		const answer = await ask("map");
 		hurried = !answer.again && !hurried && answer.age_ms > OLD_MS;
+		if (!view.network.complete && !answer.again)
+			view.network.peers = savedUnreachable(answer.via);
 		if (answer.again)
 			wait = answer.wait_ms;
 		else
@@ -251,4 +270,5 @@ byId("back").addEventListener("click", () => {
 });
 document.addEventListener("keydown", event => event.key === "Escape" && back());
 document.addEventListener("visibilitychange", () => !document.hidden && timer === 0 && watch());
+window.addEventListener("pagehide", saveUnreachable);
 watch();

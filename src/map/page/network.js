@@ -19,6 +19,9 @@ export const STATES = { up: "up", asked: "pending", silent: "unreachable", gone:
 const REASONS = { "no answer": "timed out", "refused": "connection refused",
 	"another key": "key mismatch" };
 
+// Only the peer's host can give these answers, so no partition lies in between.
+const ENDED = ["refused", "connection reset", "closed by the other side"];
+
 export const stateText = ({ state, why }) =>
 	STATES[state] + (state === "silent" && why ? ` (${REASONS[why] || why})` : "");
 
@@ -106,7 +109,7 @@ function hasAllListed({ seeds, peers }) {
 function mayBeCutOff(peer, allListed, now) {
 	if (peer.state === "silent" && now - peer.since > CUT_OFF_MS)
 		return false;
-	return peer.state === "silent" && peer.why ? peer.why !== "refused" : !allListed;
+	return peer.state === "silent" && peer.why ? !ENDED.includes(peer.why) : !allListed;
 }
 
 function updatePeers(network, answer, now) {
