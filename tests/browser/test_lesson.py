@@ -98,7 +98,10 @@ def partition(page, net, tab, near, far):
         *net.wait_connected(near).values())), what="the near side has forgotten the far side")
     for i, side, size, color in ((0, near, NEAR, "green"), (1, far, FAR, "black")):
         tab(i)
-        page.wait(f"{count('.peer.up', size)} && {count('.peer.silent', ALL - size)}")
+        split = f"{count('.peer.up', size)} && {count('.peer.silent', ALL - size)}"
+        page.wait(split)
+        page.driver.refresh()
+        page.wait(split)
         page.say(f"from side {i}")
         shows(page, "#sentence", f"“from side {i}” reached {size} of {ALL} peers")
         assert f"from side {1 - i}" not in page.text("#messages")
