@@ -9,11 +9,11 @@
 #include "core/neighbors/neighbors.h"
 #include "core/tables/downtime.h"
 
-#define FINDS_CAP 4        /* people waiting for a message by id */
-#define LOOKS 8192         /* stretches looked at for one Have */
-#define SPREAD_BYTES 16384 /* larger first messages are not worth a flood */
-#define ACTIVE_MS 60000    /* a run is active so long after a message */
-#define BULKY_BYTES 4096   /* more is sent twice only after links_probe */
+#define FINDS_CAP 4        /* concurrent look-ups of a message by id */
+#define LOOKS 8192         /* most ranges examined for one Have */
+#define SPREAD_BYTES 16384 /* a larger first message is not flooded */
+#define ACTIVE_MS 60000    /* how long a message keeps its run active */
+#define BULKY_BYTES 4096   /* more is resent only after links_probe */
 #define NEVER_ASKED_MS (INT64_MIN / 2)
 
 static inline uint64_t larger(uint64_t a, uint64_t b)
@@ -26,11 +26,11 @@ static inline int64_t earlier(int64_t a, int64_t b)
 	return a < b ? a : b;
 }
 
-/* How far a link has been told what the store holds (R7), a chunk at a time. */
+/* The progress of announcing the store to a link (R7), a chunk at a time. */
 struct walk {
 	bool active;
-	bool ages;         /* the first pass, which sends those */
-	struct origin *at; /* NULL: behind the last */
+	bool ages;         /* the first pass, which sends the ages */
+	struct origin *at; /* NULL after the last run */
 	uint64_t seq;
 	link_set omits; /* the link's bit, if `summed` runs are left out */
 	unsigned rounds;
@@ -46,7 +46,7 @@ struct answers {
 	uint64_t messages, bytes;
 };
 
-/* Messages that a neighbor has and that could not be noted as wanted. */
+/* Announced messages for which the wants had no room. */
 struct want_backlog_range {
 	struct range range;
 	bool graft; /* as in an announcement */
@@ -55,38 +55,38 @@ struct want_backlog_range {
 struct want_backlog {
 	struct want_backlog_range *v; /* n of them from first on */
 	size_t first, n, cap;
-	int64_t tried_ms; /* when room was looked for last */
+	int64_t tried_ms; /* time of the last retry */
 };
 
 /* The gossip state of one link, such as acknowledgements and its tree role. */
 struct feed {
-	/* own messages first .. last that were queued on it without a hole;
-	 * last 0: none */
-	struct span has, again; /* as they were published, and sent once more */
-	struct span pinged;     /* which of these the open Liveliness proves */
-	bool late;              /* its answer is overdue */
-	/* The tree, and what flows along it. */
+	/* Own messages that were queued on the link without a gap. A span is
+	 * empty if its `last` is 0. */
+	struct span has, again; /* when published, and when resent */
+	struct span pinged;     /* what the pending ping acknowledges */
+	bool late;              /* that ping's reply is overdue */
+	/* The link's role in the trees, and its requests. */
 	bool all;           /* R7: eager for runs not seen yet */
-	bool watched;       /* EV_DRAINED will come */
-	int64_t lazy_until; /* no run becomes eager on it before */
-	unsigned asked;     /* messages asked from it and not come yet */
-	int64_t asked_ms;   /* when it was last asked for any */
-	uint64_t brought;   /* bytes of what was asked of it and came */
+	bool watched;       /* EV_DRAINED was requested */
+	int64_t lazy_until; /* no run becomes eager on it until then */
+	unsigned asked;     /* requested messages still outstanding */
+	int64_t asked_ms;   /* time of the last request */
+	uint64_t brought;   /* requested bytes that it has delivered */
 	struct want_backlog backlog;
-	bool missed;      /* it has more than could be noted, */
-	int64_t again_ms; /* and was asked about that last */
-	int64_t have_ms;  /* the last Have on it, either way */
-	int64_t told_ms;  /* when it was last told of the whole store */
-	bool tell_again;  /* it asked for that too early */
-	bool no_history;  /* it wants nothing that was said before it came */
-	int64_t fed_ms;   /* when it last asked for everything */
+	bool missed;          /* some announcements were dropped */
+	int64_t again_ms;     /* when they were last requested again */
+	int64_t have_ms;      /* the last Have, sent or received */
+	int64_t told_ms;      /* when the store was last announced */
+	bool tell_again;      /* another such announcement is due */
+	bool no_history;      /* it wants no messages older than the link */
+	int64_t fed_ms;       /* time of its last Graft with `all` */
 	int64_t inventory_ms; /* when a part of its inventory arrived; or 0 */
-	/* evicted_runs.c: it is telling what its whole store holds, or has
-	 * told that, and until when what it has nothing left of came */
+	/* For evicted_runs.c: whether the neighbor is announcing its store or
+	 * has finished, and up to when it has evicted whole runs. */
 	bool telling, told;
 	int64_t gone_ms;
 	bool early;        /* it came up soon after a time without neighbors */
-	int64_t look_ms;   /* when the open Look was sent, or 0 */
+	int64_t look_ms;   /* when the pending Look was sent, or 0 */
 	uint64_t look_run; /* the number of the run that it names */
 	struct walk walk;
 	struct answers answers;
@@ -99,16 +99,16 @@ struct find {
 	int64_t deadline_ms;
 };
 
-/* Messages of a run that some links are still to hear of. */
+/* Messages of a run that are not yet announced to some links. */
 struct fresh {
 	struct origin *run;
 	uint64_t first, last;
 	link_set to;
-	int64_t since_ms; /* when the first of them came */
+	int64_t since_ms; /* when the first of them arrived */
 };
 
-/* What settled.c knows: how large history may have grown, as of when, and until
- * when nothing counts as settled. */
+/* The state of settled.c: the size that the history may have reached at
+ * room_ms, and the time before which no message counts as settled. */
 struct settling {
 	uint64_t room;
 	int64_t room_ms, keep_until_ms;
@@ -116,15 +116,15 @@ struct settling {
 	uint64_t read_to;  /* see node_keep_from */
 };
 
-/* What evicted_runs.c knows. */
+/* The state of evicted_runs.c. */
 struct evicted_runs {
-	int64_t begun_ms;  /* the first link */
-	int64_t look_ms;   /* 0: no link yet; NEVER_MS: it is done */
+	int64_t begun_ms;  /* when the first link came up */
+	int64_t look_ms;   /* next check; 0: no link; NEVER_MS: done */
 	int64_t taken_ms;  /* see struct node_options */
 	bool told;         /* a neighbor has announced its whole store */
-	int64_t heard_ms;  /* last, on a link that has ended; or the start */
+	int64_t heard_ms;  /* last traffic on a closed link, or start */
 	int64_t cut_ms;    /* when an outage began; 0 once it is evaluated */
-	uint64_t revision; /* of the store, when one had cost whole runs */
+	uint64_t revision; /* of the store, when an outage lost runs */
 };
 
 struct guarantee {
@@ -142,7 +142,7 @@ struct audit {
 	struct origin *runs; /* with missing messages */
 	int64_t begun_ms, due_ms;
 	link_set awaited;  /* pinged, and not answered yet */
-	int64_t linked_ms; /* since when there is a neighbor */
+	int64_t linked_ms; /* when the time without links ended */
 	int64_t expiry_ms; /* until then expired messages wait for a link */
 };
 
@@ -178,8 +178,8 @@ struct gossip {
 	struct guarantee guarantee;
 	struct audit audit;
 	struct feed links[LINK_SLOTS];
-	link_set behind;      /* take no more until they have drained */
-	link_set lazy;        /* lazy_until may lie ahead */
+	link_set behind;      /* get no messages until drained */
+	link_set lazy;        /* their lazy_until may be in the future */
 	uint64_t taken_since; /* see struct node_options */
 	struct evicted_runs evicted_runs;
 	struct dedup dedup;
@@ -192,28 +192,28 @@ struct gossip {
 	struct buf stale;        /* evict_by_age.c: a heap, oldest run first */
 	int64_t stale_search_ms; /* when it may be rebuilt */
 	struct wants wants;
-	struct fresh *fresh; /* have.c: at most FRESH_MAX, */
+	struct fresh *fresh; /* have.c: at most FRESH_MAX */
 	unsigned fresh_n, fresh_cap;
-	unsigned fresh_messages; /* so many in all, */
-	uint64_t fresh_bytes;    /* and of that size */
+	unsigned fresh_messages; /* total count in `fresh` */
+	uint64_t fresh_bytes;    /* total size in `fresh` */
 	int64_t flush_ms;        /* when they are announced; NEVER_MS */
 	link_set backlogged;     /* links whose `backlog` is not empty */
-	bool choked;             /* the user's output takes no more */
-	bool resumes;      /* holes that an earlier run left wait for a Have */
-	bool history_over; /* catch_up = no: what follows is wanted */
-	uint8_t history_link; /* whose `all` is the history; LINK_NONE */
-	int64_t history_ms;   /* or until this time; 0: no link yet */
+	bool choked;             /* the consumer's queue is full */
+	bool resumes;            /* gaps in the checkpoint wait for a Have */
+	bool history_over;       /* catch_up = no: skipping has ended */
+	uint8_t history_link;    /* announces the history; or LINK_NONE */
+	int64_t history_ms;      /* when skipping ends; 0: no link yet */
 	struct find finds[FINDS_CAP];
-	unsigned finding; /* so many of them are used */
-	uint64_t taken;   /* own seqs up to here are known to be with others */
-	uint64_t resent_to;   /* own seqs up to here were sent once more */
+	unsigned finding;     /* number of finds in use */
+	uint64_t taken;       /* own seqs up to here are acknowledged */
+	uint64_t resent_to;   /* own seqs up to here were resent */
 	struct span suspects; /* own seqs that identity_reuse.c asked about */
 	bool syncing;
 	bool single;       /* see EV_SINGLE */
 	int64_t probe_ms;  /* when to ask other links; NEVER_MS */
 	uint64_t probed;   /* `taken` when that time was set */
 	int64_t late_ms;   /* when a link last became late */
-	uint64_t sync_seq; /* EF_SYNCED when taken is here */
+	uint64_t sync_seq; /* EF_SYNCED follows when `taken` reaches it */
 };
 
 #endif

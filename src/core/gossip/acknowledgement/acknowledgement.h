@@ -5,18 +5,19 @@
 
 #include "core/gossip/state.h"
 
-/* --- sync.c: has everything been taken? ----------------------------------- */
+/* --- sync.c: waiting for acknowledgements --------------------------------- */
 
-/* Own messages were queued on these links. */
+/* Records that own messages were queued on these links. */
 void sync_queued(struct step *s, link_set to, const struct slice *v);
 void sync_begin(struct step *s);
-/* Looks whether all is proven, and what would help. */
+/* Emits EF_SYNCED if all messages are acknowledged. Otherwise it pings a
+ * neighbor, or sends them again. */
 void sync_pump(struct step *s);
-/* A Liveliness goes out on that link, which proves that some have come. */
+/* Records which messages the reply to a new Liveliness will acknowledge. */
 void sync_pinged(struct step *s, uint8_t slot);
-/* The answer to an open Liveliness came. */
+/* Handles the reply to that Liveliness. */
 void sync_answered(struct step *s, uint8_t slot);
-/* A neighbor holds these, some of them maybe our own. */
+/* Counts own messages in a neighbor's Have as acknowledged. */
 void sync_on_have(struct step *s, uint8_t slot,
 		  const struct range_list *ranges);
 void sync_set_single(struct step *s, bool single);
@@ -24,7 +25,7 @@ void sync_tick(struct step *s);
 
 /* --- resend_queue.c: unacknowledged messages of earlier runs (R23) -------- */
 
-/* Call it when an own run has got messages. */
+/* Call it after adding messages to one of this peer's runs. */
 void resend_queue_watch(struct step *s, struct origin *r);
 void resend_queue_forget(struct step *s, struct origin *r);
 /* A neighbor has the run's messages up to that seq. */

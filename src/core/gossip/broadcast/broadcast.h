@@ -11,52 +11,51 @@
 
 #include "core/gossip/state.h"
 
-/* --- tree.c: who is sent a run at once (R7, R8, R11, R12) ----------------- */
+/* --- tree.c: the eager links of each run (R7, R8, R11, R12) --------------- */
 
-/* The links that are sent this run's messages at once. */
+/* Returns the links on which the run's messages are forwarded at once. */
 link_set tree_eager(const struct step *s, const struct origin *r);
-void tree_plant(struct step *s, struct origin *r);  /* a new record */
-void tree_spread(struct step *s, struct origin *r); /* all links (R8) */
-/* This run is wanted along this link, too. */
+void tree_plant(struct step *s, struct origin *r);  /* for a new record */
+void tree_spread(struct step *s, struct origin *r); /* all eager (R8) */
+/* Makes the link eager for the run, unless the link is congested. */
 void tree_feed(struct step *s, struct origin *r, uint8_t slot);
-/* These were new, and came by that link when they were said. Returns a link
- * that will bring them, too: no need to send them there. */
+/* Handles new live messages (R8) from that link. Returns the link that is
+ * expected to deliver a copy, and so need not be sent them. */
 link_set tree_on_news(struct step *s, struct origin *r, uint8_t slot,
 		      const struct slice *v);
-/* A copy came, up to message seq. */
+/* Handles duplicates, of which `seq` is the last. */
 void tree_on_duplicate(struct step *s, struct origin *r, uint8_t slot,
 		       uint64_t seq, uint8_t flags);
 void tree_on_graft(struct step *s, uint8_t slot, const struct msg_graft *m);
 void tree_on_prune(struct step *s, uint8_t slot, const struct msg_graft *m);
 void tree_link_up(struct step *s, uint8_t slot);
-/* The link is gone, or has become lazy: whatever grew along it needs another
- * one. */
+/* Replaces a link that has closed or become lazy, in each tree that used it. */
 void tree_link_down(struct step *s, uint8_t slot);
-/* Prune everywhere: we can take no more. */
+/* Prunes all active runs on all links, because the consumer is too slow. */
 void tree_choke(struct step *s);
-/* For how many active runs is this link eager? */
+/* Returns the number of active runs for which the link is eager. */
 unsigned tree_load(const struct step *s, uint8_t slot);
 
-/* --- send.c: messages along links ----------------------------------------- */
+/* --- send.c: sending messages on links ------------------------------------ */
 
-/* The links that can be sent anything: not those that have to drain first. */
+/* Returns the links that are up and need not drain first. */
 link_set tree_usable(const struct step *s);
-/* TO1: what is announced and does not come by itself within this is asked for;
- * ms. */
+/* Returns TO1 in ms: how long to wait for an announced message before
+ * requesting it. */
 int64_t pull_ask_after(const struct neighbors *n);
-/* Messages to these links. */
+/* Sends the messages on these links. */
 void gossip_send(struct step *s, link_set to, const struct slice *v,
 		 uint8_t flags, uint8_t hops);
-/* How much is sent again at a time. */
+/* The limits of one retransmission. */
 struct budget {
 	uint64_t messages, bytes;
 };
-/* Sends the first of these messages once more, with those behind it that came
- * together, until the budget, which falls, is used up. Returns how many; 0: the
- * first is not held. */
+/* Resends the first of these messages and those that follow it in its batch,
+ * and deducts them from the budget. Returns their number, or 0 if the first is
+ * not stored. */
 uint64_t gossip_resend(struct step *s, link_set to, const struct origin *r,
 		       const struct span *what, struct budget *left);
-/* Tell me when this link has drained. */
+/* Requests an EV_DRAINED for the link. */
 void gossip_watch(struct step *s, uint8_t slot);
 
 /* --- identity_reuse.c: an identity that was used before (R24) ------------- */
@@ -64,7 +63,7 @@ void gossip_watch(struct step *s, uint8_t slot);
 /* Renames the own run if a neighbor's ages show that its identity is used. */
 void identity_reuse_on_ages(struct step *s, uint8_t slot,
 			    const struct ages_list *list);
-/* Returns whether the neighbor needs to hear of the run to detect reuse. */
+/* Returns whether the neighbor needs the run's ages to detect reuse. */
 bool identity_reuse_concerns(const struct step *s, uint8_t slot,
 			     const struct origin *r);
 /* A copy of that message has arrived with another body. */

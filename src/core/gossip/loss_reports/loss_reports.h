@@ -5,26 +5,27 @@
 
 #include "core/gossip/state.h"
 
-/* --- guarantee.c: what a consumer is owed (R21) --------------------------- */
+/* --- guarantee.c: which messages a consumer must get (R21) ---------------- */
 
-/* The last seq that is history to a consumer that started at since_ms. */
+/* Returns the last seq that is history to a consumer that started at
+ * since_ms. */
 uint64_t guarantee_start(const struct gossip *g, const struct origin *r,
 			 int64_t since_ms);
-/* That consumer's claim to the first message of *v. Cuts *v to those that share
- * it. */
+/* Returns that consumer's claim to the first message of *v, and cuts *v to the
+ * messages with the same claim. */
 enum claim guarantee_claim(const struct gossip *g, const struct origin *r,
 			   int64_t since_ms, struct span *v);
-/* Whether gap_audit.c decides about the run's losses; otherwise pull.c does. */
+/* Returns whether gap_audit.c, and not pull.c, decides on the run's losses. */
 bool guarantee_is_audited(const struct step *s, const struct origin *r);
-/* These count as covered although they never arrived. */
+/* Marks these messages as covered although they never arrived. */
 void guarantee_note_absent(struct step *s, struct origin *r, struct span v);
-/* The same, with EF_LOST for those that this peer is owed. */
+/* Does the same, and emits EF_LOST for those that this peer should have got. */
 void guarantee_give_up(struct step *s, struct origin *r, struct span v);
 /* Accepts messages again that were given up, because a neighbor has them.
  * Returns whether there were any. */
 bool guarantee_reopen(struct origin *r, uint64_t first, uint64_t last);
 
-/* --- ages_send.c: telling how old messages are (R21) ---------------------- */
+/* --- ages_send.c: sending the ages of messages (R21) ---------------------- */
 
 /* Collects runs for a Have. Set `to`, and zero the rest. */
 struct ages_out {
@@ -34,7 +35,7 @@ struct ages_out {
 	size_t n, cap, values;
 };
 
-/* The age to tell a neighbor, which leaves out unproven downtime. */
+/* Returns the age to send to a neighbor, which omits unproven downtime. */
 int64_t ages_since(const struct step *s, int64_t then_ms);
 /* Returns when the first message of *v, which arrived at came_ms, provably
  * existed. Cuts *v to those that share that time. */
@@ -53,7 +54,7 @@ void ages_send_urgent(struct step *s, uint8_t slot);
  * the links that still compare sums. Old messages would look new there. */
 void ages_send_ahead(struct step *s, const struct origin *r);
 
-/* --- ages_receive.c: learning how old messages are (R21) ------------------ */
+/* --- ages_receive.c: receiving the ages of messages (R21) ----------------- */
 
 /* Registers a consumer that started at since_ms. */
 void ages_subscribe(struct step *s, int64_t since_ms);
@@ -61,15 +62,16 @@ void ages_subscribe(struct step *s, int64_t since_ms);
 void ages_skip(struct step *s, struct origin *r, uint64_t last);
 /* Marks the messages in `all` as seen, unless they already are. */
 void ages_cover(struct step *s, struct origin *r, struct span all, bool absent);
-/* Messages arrived. dates: had the run older ones, their ages would be known.
- */
+/* Records the arrival of messages. `dates` is true if the ages of any older
+ * messages of the run would be known by now. */
 void ages_took(struct step *s, struct origin *r, const struct slice *v,
 	       bool dates);
 /* This peer has a new address, and its seqs up to `last` belong to the run
  * under the old one. Makes them history to every consumer. */
 void ages_renamed(struct step *s, struct origin *r, uint64_t last);
 /* A neighbor that has dropped a record sends no ages before its Not Found.
- * Records what it had announced as news, so that the loss is reported. */
+ * Records the messages that it announced as new, so that their loss is
+ * reported. */
 void ages_denied(struct step *s, uint8_t slot, const struct range_list *list);
 /* `slot` is LINK_NONE for a former link that is read to its end. */
 void ages_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
@@ -87,7 +89,7 @@ void gap_audit_link_down(struct step *s, uint8_t slot);
 void gap_audit_tick(struct step *s);
 int64_t gap_audit_deadline(const struct step *s);
 
-/* --- evicted_runs.c: runs that nobody has any more ------------------------ */
+/* --- evicted_runs.c: runs that all neighbors have evicted ----------------- */
 
 void evicted_runs_link_up(struct step *s);
 void evicted_runs_link_down(struct step *s, uint8_t slot);

@@ -7,26 +7,26 @@
 
 /* --- have.c: announcing (R7, R8) ------------------------------------------ */
 
-/* These links are to hear of it with the next Have, and if there is much, all
- * are. */
+/* Adds the messages to the next Have for these links. If the store is large,
+ * that Have goes to all links. */
 void have_add(struct step *s, struct origin *r, const struct slice *v,
 	      link_set to);
-/* Makes one range of two that touch or overlap; false: they do not. */
+/* Merges b into a if they touch or overlap, and returns whether it did. */
 bool have_join(struct range *a, const struct range *b);
-/* A link has first .. last itself: it need not hear of them. */
+/* Cancels the announcement of first .. last to a link that has them. */
 void have_known(struct step *s, const struct origin *r, uint64_t first,
 		uint64_t last, uint8_t slot);
-/* Before the good-byes (R15). */
+/* Sends the unannounced messages themselves, before the Bye (R15). */
 void have_hand_over(struct step *s);
-/* After that: tells each neighbor what is held of its own messages. */
+/* Then tells each neighbor which of its own messages are stored here. */
 void have_confirm(struct step *s);
 /* Announces the whole store to a link. */
 void have_walk(struct step *s, uint8_t slot);
 void have_walk_on(struct step *s, uint8_t slot);
-/* The same to a link that missed some of it; not all the time. */
+/* Repeats that for a link that missed a part. It is rate-limited. */
 void have_again(struct step *s, uint8_t slot);
 void have_tick(struct step *s);
-/* Before a record goes. */
+/* Call it before a run's record is dropped. */
 void have_forget_run(struct step *s, const struct origin *r);
 void have_forget_link(struct step *s, uint8_t slot);
 
@@ -45,8 +45,8 @@ void have_receive(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- want_backlog.c: announcements that wait for room in the wants -------- */
 
-/* The link has these messages, and they could not be taken, or not be noted as
- * wanted: that is tried again in a moment. */
+/* Queues announced messages that could not be accepted or added to the wants,
+ * for a retry. */
 void want_backlog_add(struct step *s, uint8_t slot, const struct range *v,
 		      bool graft);
 void want_backlog_tick(struct step *s);
@@ -63,40 +63,40 @@ struct pulled {
 	bool graft, history;
 };
 
-/* Notes *v as wanted; false if a part was refused, then it is what is left. */
+/* Adds *v to the wants. Returns false if only a part fits; *v is then the
+ * rest. */
 bool pull_announce(struct step *s, struct range *v,
 		   const struct announcement *a, unsigned *looks);
-/* These are wanted no more. */
+/* Removes these messages from the wants. */
 void pull_forget(struct step *s, const struct identity *run, uint64_t first,
 		 uint64_t last);
 void pull_on_not_found(struct step *s, uint8_t slot,
 		       const struct range_list *ranges);
-/* Leaves what begins *v and is all wanted in the same way, or all not wanted.
- */
+/* Cuts *v to its leading messages that belong to one want, or to none. */
 void pull_cut(const struct step *s, struct slice *v);
 struct pulled pull_took(struct step *s, uint8_t slot, const struct slice *v);
-/* Message seq of r came when it was said: from the first of them on the run
- * shall be complete (R16). */
+/* Handles a live message. From the run's first live seq on, gaps are fetched
+ * (R16). */
 void pull_live(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
-/* Message seq of r came by that link, maybe leaving a hole below it (R16). */
+/* Handles a message from that link that may leave a gap below it (R16). */
 void pull_hole(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
 /* Gives up these seqs as lost, because no neighbor can supply them. */
 void pull_lost(struct step *s, struct origin *r, uint64_t first, uint64_t last);
 void pull_link_up(struct step *s);
 void pull_link_down(struct step *s, uint8_t slot);
-/* Asks for all that is due. */
+/* Sends all requests that are due. */
 void pull_pump(struct step *s);
 void pull_tick(struct step *s);
 int64_t pull_deadline(const struct step *s);
 
-/* --- answer.c: getData of others (R11) ------------------------------------ */
+/* --- answer.c: serving getData (R11) -------------------------------------- */
 
 void answer_get_data(struct step *s, uint8_t slot,
 		     const struct msg_get_data *m);
-/* Goes on with what did not fit. */
+/* Continues with the ranges that did not fit into the outbox. */
 void answer_more(struct step *s, uint8_t slot);
 
-/* --- find.c: messages by id, for people ----------------------------------- */
+/* --- find.c: looking up a message by its id, for the user ----------------- */
 
 void find_begin(struct step *s, const struct hash *id);
 void find_came(struct step *s, const struct slice *v);

@@ -7,35 +7,34 @@
 
 /* --- run_records.c: records of runs, and resuming from a checkpoint ------- */
 
-/* The record of a run, made if need be; NULL when out of memory. */
+/* Returns the run's record, which it creates if necessary, or NULL when out of
+ * memory. */
 struct origin *gossip_record(struct step *s, const struct identity *id);
 void run_records_drop_messages(struct step *s, struct origin *r);
-/* A new record: all of a run that began after the user was last here is wanted.
- */
+/* Marks a new record's whole run as wanted if it began after the checkpoint. */
 void run_records_follow(struct step *s, struct origin *r);
-/* What the user was given by earlier runs of this peer counts as taken. False
- * when out of memory. */
+/* Marks the messages in the checkpoint as covered. Returns false when out of
+ * memory. */
 bool run_records_resume(struct step *s, const struct node_options *o);
 
-/* --- settled.c: what all neighbors have ----------------------------------- */
+/* --- settled.c: messages that all neighbors have -------------------------- */
 
-/* The link has first .. last itself. */
+/* Records that the neighbor has first .. last. */
 void settled_note(struct origin *r, uint8_t slot, uint64_t first,
 		  uint64_t last);
-/* Messages were stored; they came by that link, or LINK_NONE. */
+/* Records that messages from that link, or from LINK_NONE, were stored. */
 void settled_took(struct origin *r, uint64_t first, uint64_t last,
 		  uint8_t slot);
 void settled_link_down(struct step *s, uint8_t slot);
-/* The link wants nothing of what is held: nothing is kept for it. */
+/* The neighbor wants no history, so no stored message is kept for it. */
 void settled_waive(struct step *s, uint8_t slot);
-/* A neighbor was lost or has stopped, and may come back. */
+/* Suspends early eviction, because a lost or stopped neighbor may return. */
 void settled_keep(struct step *s, bool has_store);
-/* Nothing from .. to is held here, nor can it still come. */
+/* Returns whether all seqs in from .. to are covered and none is stored. */
 bool settled_bridges(const struct origin *r, uint64_t from, uint64_t to);
-/* The store is so large that neighbors should know what we have. */
+/* Returns whether the store is so large that all links get announcements. */
 bool settled_matters(const struct step *s);
-/* Before a message is stored: instead of growing faster than history does the
- * store lets go of what is settled. */
+/* Evicts settled messages if storing *v would exceed the history's limit. */
 void settled_make_room(struct step *s, const struct slice *v);
 
 /* --- evict_by_age.c: messages that are over a week old -------------------- */

@@ -16,7 +16,7 @@ struct unsaved {
 	bool urgent;         /* a publisher relies on this journal */
 	int64_t rows;        /* the last position so far */
 	int64_t lost;        /* the highest one that was evicted or given up */
-	uint64_t writing; /* the first place that is taken but not committed */
+	uint64_t writing;    /* the first place of the uncommitted write */
 	uint64_t again; /* entries up to this place are written even if saved */
 	struct stored *next; /* all entries before it are saved */
 	struct origin *runs; /* the runs with changed records */
