@@ -45,7 +45,7 @@ git() { command git -c safe.directory="$PWD" "$@"; } # another user may own it
 # The caller may be part of a make with settings of its own. -O0 builds fastest,
 # and the warnings of a newer compiler cannot be fixed in a release.
 build() {
-	local targets=(all) flags='-O0 -pipe'
+	local targets=(all) flags='-O0 -pipe -fno-asynchronous-unwind-tables'
 	# Without these details for its diagnostics, gcc is 8% faster.
 	[[ $(LC_ALL=C ${CC:-cc} -v 2>&1) != *'gcc version'* ]] ||
 		flags+=' -fno-canonical-system-headers -ftrack-macro-expansion=0'

@@ -60,7 +60,7 @@ process_tests() {
 	else
 		stage "$1" processes gcc -m "($2) and not hosts" "${options[@]}"
 		stage "$1, several hosts" \
-			with_hosts processes gcc -m "($2) and hosts" "${options[@]}"
+			with_hosts processes gcc -m "($2) and hosts" "${options[@]}" -n $((WORKERS / 2))
 	fi
 }
 
@@ -142,6 +142,7 @@ sanitized() {
 }
 
 sanitizers() {
+	local WORKERS=$(($(nproc) * 3)) # these tests compute more than they wait
 	settle_addresses
 	export SEEDPEER_SLOW=$SLOW
 	await 'build with gcc (asan)'

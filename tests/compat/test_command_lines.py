@@ -3,7 +3,6 @@
 A seeded sample runs by default. With ALL_COMMAND_LINES=1, every task gets every set of up to four
 options, which takes some minutes."""
 
-import fcntl
 import itertools
 import os
 import random
@@ -11,7 +10,7 @@ import subprocess
 from functools import partial
 
 import pytest
-from build_helpers import CC, ROOT, once
+from build_helpers import CC, ROOT, built_once, once
 from releases import VERSIONS, since
 
 pytestmark = [pytest.mark.slow, once, since("0.5.0")]
@@ -59,15 +58,9 @@ def parse(program, lines):
 
 
 @pytest.fixture
-def parsers(released, tmp_path, tmp_path_factory):
-    """The workers share today's parser, because it has to be compiled."""
+def parsers(released, tmp_path):
     old = build(released, parser_files(released / "build", ".o"), tmp_path / "parser")
-    base = tmp_path_factory.getbasetemp()
-    new = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "parser"
-    with open(new.with_suffix(".lock"), "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not new.exists():
-            build(ROOT, parser_files(ROOT / "src", ".c"), new)
+    new = built_once("parser", partial(build, ROOT, parser_files(ROOT / "src", ".c")))
     return partial(parse, old), partial(parse, new)
 
 

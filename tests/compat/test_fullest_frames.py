@@ -1,15 +1,13 @@
 """Receivers accept each frame type with all of its fields, and with its longest lists."""
 
 import json
-import os
-import shlex
 import subprocess
-from pathlib import Path
+from functools import partial
 
 import pytest
+from build_helpers import CC, ROOT, built_once
 
 pytestmark = pytest.mark.slow
-ROOT = Path(__file__).parents[2]
 # A frame has only one of these groups of fields.
 EXCLUSIVE = {"Peer List": ["peers", "members"], "getData": ["ranges", "id"],
              "Not Found": ["ranges", "id"], "Have": ["ranges ages", "ranges sums", "ages sums"]}
@@ -17,19 +15,19 @@ EXCLUSIVE = {"Peer List": ["peers", "members"], "getData": ["ranges", "id"],
 SENT_APART = {"View": ["failed waiting total key keys", "hops age from through winner writer"]}
 
 
-def build(source, name, directory, *patterns):
+def build(source, name, patterns, program):
     """A release has its objects already."""
     folder, suffix = ("src", ".c") if source == ROOT else ("build", ".o")
     files = [path for pattern in patterns for path in (source / folder).glob(pattern + suffix)]
-    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
-                    f"-I{source}/src", f"-I{source}/include", "-o", directory / name,
-                    ROOT / f"tests/compat/{name}.c", *files, "-pthread", "-lcjson", "-lsodium",
-                    "-linih"], check=True)
-    return directory / name
+    subprocess.run([*CC, "-std=c11", "-D_GNU_SOURCE", "-w", f"-I{source}/src",
+                    f"-I{source}/include", "-o", program, ROOT / f"tests/compat/{name}.c", *files,
+                    "-pthread", "-lcjson", "-lsodium", "-linih"], check=True)
+    return program
 
 
-def fullest_frames(directory, exclusive):
-    program, frames = build(ROOT, "print_fields", directory, "wire/schema"), {}
+def fullest_frames(exclusive):
+    program = built_once("print_fields", partial(build, ROOT, "print_fields", ["wire/schema"]))
+    frames = {}
     for kind, name, value, length in map(json.loads, subprocess.check_output(program).splitlines()):
         frames.setdefault(kind, {"type": kind})[name] = [value] * length or value
     for kind, frame in frames.items():
@@ -40,7 +38,7 @@ def fullest_frames(directory, exclusive):
 
 def refusals(source, directory, frames):
     """Returns why the decoder of this source refuses frames, by their type."""
-    program = build(source, "decode_frames", directory, "base/*", "wire/*")
+    program = build(source, "decode_frames", ["base/*", "wire/*"], directory / "decode_frames")
     lines = "".join(json.dumps(frame, separators=(",", ":")) + "\n" for frame in frames)
     verdicts = subprocess.check_output(program, input=lines, text=True).splitlines()
     assert len(verdicts) == len(frames) and "ok" in verdicts
@@ -48,11 +46,11 @@ def refusals(source, directory, frames):
 
 
 def test_this_version_accepts_all_fields_at_once(tmp_path):
-    assert refusals(ROOT, tmp_path, list(fullest_frames(tmp_path, EXCLUSIVE))) == {}
+    assert refusals(ROOT, tmp_path, list(fullest_frames(EXCLUSIVE))) == {}
 
 
 def test_a_release_accepts_the_fullest_frames_that_are_sent(released, tmp_path):
-    frames = list(fullest_frames(tmp_path, EXCLUSIVE | SENT_APART))
+    frames = list(fullest_frames(EXCLUSIVE | SENT_APART))
     query, = (frame for frame in frames if frame["type"] == "Query")
     query["within_ms"] = 300_000  # more is sent only to members that offer long_queries
     if released.name == "0.1.0":  # it never asks for members

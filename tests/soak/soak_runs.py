@@ -1,31 +1,15 @@
 """Restarts consumers in a network that has seen more runs than its tables hold."""
 
-import ctypes
-import ctypes.util
 import time
 
 import bad_days_fleet
 import client
-import noise
 import pytest
 import years
 from net import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 EARLY, RUNS = 400, 66_000
-
-
-@pytest.fixture(autouse=True)
-def fast_cipher(monkeypatch):
-    """ChaCha20 in Python would take most of the time."""
-    sodium = ctypes.CDLL(ctypes.util.find_library("sodium"))
-
-    def stream(key, nonce, data):
-        out = ctypes.create_string_buffer(len(data))
-        sodium.crypto_stream_chacha20_ietf_xor_ic(out, bytes(data), ctypes.c_ulonglong(len(data)),
-                                                  nonce, 1, key)
-        return out.raw
-    monkeypatch.setattr(noise, "_stream", stream)
 
 
 def publish(machine, numbers, topic):

@@ -18,6 +18,7 @@ once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen o
 QUICK_CC = f"""case $* in *' src/library/'*) ;; *' -c '*) set -- "$@" -fno-lto ;; esac
 exec {shlex.join(CC)} "$@" -O0 -g0 -pipe -U_FORTIFY_SOURCE
 """
+shared = None  # the folder of built_once(); a fixture sets it
 
 
 def program(name):
@@ -37,16 +38,22 @@ def make(tmp_path, *words, **variables):
     return done.stdout
 
 
-def debian_packages(tmp_path):
-    """Returns the folder with the packages, which the tests of one run build only once. They are
-    not optimized, because that takes minutes."""
-    shared = tmp_path.parents["PYTEST_XDIST_WORKER" in os.environ] / "debian"
-    shared.mkdir(exist_ok=True)
-    with open(shared / "lock", "w") as lock:
+def built_once(name, build):
+    """Returns a path that build(path) has created. All workers of a run share it."""
+    path, done = shared / name, shared / f"{name}.done"
+    with open(shared / f"{name}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (shared / "done").exists():
-            (shared / "cc").write_text(QUICK_CC)
-            printed = make(shared, "deb", CC=f"sh {shared}/cc").splitlines()[0]
-            assert Path(printed) in shared.glob("build/packages/seedpeer_*.deb"), printed
-            (shared / "done").touch()
-    return shared / "build/packages"
+        if not done.exists():
+            build(path)
+            done.touch()
+    return path
+
+
+def debian_packages():
+    """Returns the folder with the packages. They are not optimized, because that takes minutes."""
+    def build(folder):
+        folder.mkdir(exist_ok=True)
+        (folder / "cc").write_text(QUICK_CC)
+        printed = make(folder, "deb", CC=f"sh {folder}/cc").splitlines()[0]
+        assert Path(printed) in folder.glob("build/packages/seedpeer_*.deb"), printed
+    return built_once("debian", build) / "build/packages"

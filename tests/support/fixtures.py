@@ -2,7 +2,6 @@
 what they hand out is in net.py and client.py."""
 
 import faulthandler
-import functools
 import importlib
 import os
 import pty
@@ -10,14 +9,14 @@ import signal
 import struct
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
 import pytest
 
+import build_helpers
 import net as daemons
-from build_helpers import CC
+from build_helpers import CC, built_once
 
 
 def pytest_addoption(parser):
@@ -105,12 +104,16 @@ def seed(net):
     return net.start_seeds(1)[0]
 
 
-@functools.cache
+@pytest.fixture(scope="session", autouse=True)
+def shared_builds(tmp_path_factory):
+    own = tmp_path_factory.getbasetemp()
+    build_helpers.shared = own.parent if "PYTEST_XDIST_WORKER" in os.environ else own
+
+
 def compiled_shim(name):
-    with tempfile.NamedTemporaryFile(suffix=".so") as library:
-        subprocess.run([*CC, "-shared", "-fPIC", "-O1", "-o", library.name,
-                        str(Path(__file__).with_name(f"{name}.c")), "-ldl"], check=True)
-        return Path(library.name).read_bytes()
+    return built_once(f"{name}.so", lambda library: subprocess.run(
+        [*CC, "-shared", "-fPIC", "-O1", "-o", library, Path(__file__).with_name(f"{name}.c"),
+         "-ldl"], check=True)).read_bytes()
 
 
 def preloaded(name, directory):

@@ -1,11 +1,14 @@
-"""The keyed channel, written from section 6 of docs/protocol.md alone: pure Python, slow,
-and with no code in common with the daemons.
+"""The keyed channel, written from section 6 of docs/protocol.md alone. It shares only
+libsodium's X25519 and ChaCha20 with the daemons.
 
     make_key(), key_id()    a key as it stands in a key file; what it is called
     Keyed                   a socket that greets, seals and opens
 """
 
 import base64
+import ctypes
+import ctypes.util
+import functools
 import hashlib
 import hmac
 import os
@@ -17,7 +20,6 @@ NAME = b"Noise_NNpsk0_25519_ChaChaPoly_BLAKE2b"
 RECORD_MAX = 16384
 TAG = 16
 REKEY_RECORDS = 1 << 20
-P = 2**255 - 19
 
 
 def make_key():
@@ -40,23 +42,18 @@ def pass_of(key):
 # --- X25519 (RFC 7748) ---------------------------------------------------------
 
 
+@functools.cache
+def _sodium():
+    sodium = ctypes.CDLL(ctypes.util.find_library("sodium"))
+    assert sodium.sodium_init() >= 0
+    return sodium
+
+
 def x25519(secret, point):
-    k = int.from_bytes(secret, "little") & ~7 & ~(1 << 255) | 1 << 254
-    x1 = int.from_bytes(point, "little") & ((1 << 255) - 1)
-    x2, z2, x3, z3, swapped = 1, 0, x1, 1, 0
-    for bit in reversed(range(255)):
-        now = k >> bit & 1
-        if now != swapped:
-            x2, x3, z2, z3 = x3, x2, z3, z2
-        swapped = now
-        a, b, c, d = x2 + z2, x2 - z2, x3 + z3, x3 - z3
-        aa, bb, da, cb = a * a, b * b, d * a, c * b
-        e = aa - bb
-        x3, z3 = (da + cb) ** 2 % P, x1 * (da - cb) ** 2 % P
-        x2, z2 = aa * bb % P, e * (aa + 121665 * e) % P
-    if swapped:
-        x2, z2 = x3, z3
-    return (x2 * pow(z2, P - 2, P) % P).to_bytes(32, "little")
+    """A point of small order gives zeros."""
+    out = ctypes.create_string_buffer(32)
+    refused = _sodium().crypto_scalarmult(out, secret, bytes(point))
+    return bytes(32) if refused else out.raw
 
 
 BASE = (9).to_bytes(32, "little")
@@ -64,32 +61,15 @@ BASE = (9).to_bytes(32, "little")
 # --- ChaCha20-Poly1305 (RFC 8439) -----------------------------------------------
 
 
-def _turn(s, a, b, c, d):
-    for x, y, z, bits in ((a, b, d, 16), (c, d, b, 12), (a, b, d, 8), (c, d, b, 7)):
-        s[x] = (s[x] + s[y]) & 0xffffffff
-        v = s[z] ^ s[x]
-        s[z] = (v << bits | v >> 32 - bits) & 0xffffffff
-
-
-def _block(key, count, nonce):
-    begin = list(struct.unpack("<16I", b"expand 32-byte k" + key + struct.pack("<I", count) + nonce))
-    s = begin[:]
-    for _ in range(10):
-        for i in range(4):
-            _turn(s, i, 4 + i, 8 + i, 12 + i)
-        for i in range(4):
-            _turn(s, i, 4 + (i + 1) % 4, 8 + (i + 2) % 4, 12 + (i + 3) % 4)
-    return struct.pack("<16I", *((x + y) & 0xffffffff for x, y in zip(s, begin)))
-
-
-def _stream(key, nonce, data):
-    n = len(data)
-    pad = b"".join(_block(key, 1 + i, nonce) for i in range((n + 63) // 64))[:n]
-    return (int.from_bytes(data, "big") ^ int.from_bytes(pad, "big")).to_bytes(n, "big")
+def _stream(key, nonce, data, block=1):
+    out = ctypes.create_string_buffer(len(data))
+    _sodium().crypto_stream_chacha20_ietf_xor_ic(out, bytes(data), ctypes.c_ulonglong(len(data)),
+                                                 nonce, block, key)
+    return out.raw
 
 
 def _tag(key, nonce, ad, sealed):
-    one = _block(key, 0, nonce)
+    one = _stream(key, nonce, bytes(32), block=0)
     r = int.from_bytes(one[:16], "little") & 0x0ffffffc0ffffffc0ffffffc0fffffff
     total = 0
     padded = [text + bytes(-len(text) % 16) for text in (ad, sealed)]

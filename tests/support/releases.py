@@ -9,6 +9,7 @@ Two fixtures, for a conftest.py: `released` builds the old version, `releases` i
 A test that uses them runs once for each release, unless only(), since() or before() marks it.
 """
 
+import functools
 import json
 import re
 import subprocess
@@ -76,10 +77,15 @@ def before(version):
     return only(*VERSIONS[:VERSIONS.index(version)])
 
 
+@functools.cache
+def build_release(version):
+    return subprocess.run([SCRIPT, version], capture_output=True, text=True)
+
+
 @pytest.fixture(scope="session", params=VERSIONS)
 def released(request):
     """The source of a release, with its programs in bin/. The directory's name is the version."""
-    done = subprocess.run([SCRIPT, request.param], capture_output=True, text=True)
+    done = build_release(request.param)
     if done.returncode == HISTORY_IS_MISSING:
         pytest.skip(done.stderr.strip())
     assert done.returncode == 0, done.stderr

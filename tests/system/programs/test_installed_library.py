@@ -80,8 +80,8 @@ def test_the_examples_work_after_make_install(net, seed, stage, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("dpkg-shlibdeps"), reason="no dpkg-shlibdeps here")
-def test_the_examples_work_from_the_debian_packages(net, seed, stage, tmp_path):
-    packages = debian_packages(tmp_path)
+def test_the_examples_work_from_the_debian_packages(net, seed, stage):
+    packages = debian_packages()
     for name in "seedpeer", "libseedpeer0", "libseedpeer-dev", "python3-seedpeer":
         deb, = packages.glob(f"{name}_*.deb")
         subprocess.run(["dpkg-deb", "-x", deb, stage], check=True)

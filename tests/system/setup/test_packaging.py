@@ -425,7 +425,7 @@ def test_the_source_is_packed_the_same_twice(tmp_path):
 @pytest.mark.skipif(not shutil.which("dpkg-shlibdeps"), reason="no dpkg-shlibdeps here")
 @pytest.mark.slow
 def test_the_debian_package_is_small_and_right(net, tmp_path):
-    deb, = debian_packages(tmp_path).glob("seedpeer_*.deb")
+    deb, = debian_packages().glob("seedpeer_*.deb")
     root = tmp_path / "root"
     subprocess.run(["dpkg-deb", "-R", deb, root], check=True)
     check_links(root)
