@@ -216,7 +216,26 @@ for differences in EXPECTED.values():
 EXPECTED["0.8.0"] = {
     "test_outdated_key.py::test_join_awaits_the_refusal_of_a_seed_that_is_slow_to_connect":
         "its seed closes before the greeting, as a proxy in front of a stopped seed does",
+    "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it looks for the new key [http] queries in the old manual",
+    "test_deploy_run.py::test_status_and_output_come_back_as_text_and_then_leave_the_network":
+        "it expects the CR of a CRLF to be printed as an escape; --json still has it",
+    "test_deploy_run.py::test_a_restart_of_the_agent_or_ctrl_c_ends_only_the_wait":
+        "it expects a restart of the agent to lose the command's result",
+} | {
+    f"test_deploy_run_crashes.py::{test}": "it takes the agent's new processes for workers"
+    for test in ("test_a_kill_in_the_agent_gives_a_true_result",
+                 "test_a_command_that_was_signed_but_not_sent_does_not_run_later",
+                 "test_a_kill_of_a_daemon_gives_a_true_result[daemon-numbers0]",
+                 "test_a_kill_of_a_daemon_gives_a_true_result[own_daemon-numbers1]")
 }
+for version in "0.7.0", "0.8.0":
+    EXPECTED[version] |= {
+        "test_library.py::test_only_the_public_functions_are_exported":
+            "the library has new functions, under a new symbol version",
+        "test_exclusion_users.py::test_root_uses_no_network_and_only_the_seed_reads_the_notice":
+            "it counts the agent's processes, and there are two more",
+    }
 for version in "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0":
     EXPECTED[version]["test_journal.py::test_messages_older_than_max_age_are_not_restored"] = (
         "it expects a restart to delete week-old messages, which now stay for 30 days")
@@ -240,6 +259,11 @@ NOT_RUN |= {
     "test_deploy_crashes.py::test_a_bad_release_that_restarts_the_daemon_is_not_tried_again":
         "a change of another target now permits a retry, and its reload then waits for ever",
 }
+NEVER_RUN = {  # also with 0.8.0
+    f"test_deploy_crashes.py::test_a_release_waits_for_the_boot_and_survives_a_shutdown[{late}]":
+        "it counts the calls of systemctl, which a second process of the agent now makes too"
+    for late in (False, True)
+}
 
 
 def pytest_addoption(parser):
@@ -258,7 +282,7 @@ def name_of(test):
 
 def not_run(config):
     version = tuple(map(int, config.getoption("release").split(".")))
-    return NOT_RUN if version < (0, 8, 0) else {}
+    return NEVER_RUN | (NOT_RUN if version < (0, 8, 0) else {})
 
 
 def pytest_collection_modifyitems(config, items):
