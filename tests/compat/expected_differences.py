@@ -218,8 +218,6 @@ EXPECTED["0.8.0"] = {
         "its seed closes before the greeting, as a proxy in front of a stopped seed does",
     "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
         "it looks for the new key [http] queries in the old manual",
-    "test_deploy_run.py::test_status_and_output_come_back_as_text_and_then_leave_the_network":
-        "it expects the CR of a CRLF to be printed as an escape; --json still has it",
     "test_deploy_run.py::test_a_restart_of_the_agent_or_ctrl_c_ends_only_the_wait":
         "it expects a restart of the agent to lose the command's result",
 } | {

@@ -8,6 +8,7 @@
 
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #define TICKET_PATIENCE_MS 10000
 #define GRACE_MS 5000 /* for the answer of a command that has timed out */
@@ -47,14 +48,18 @@ static bool sign(struct asking *k, const struct buf *script, const char *key)
 		     QUESTION_MAX));
 }
 
-/* Appends indented lines, and escapes all control characters but tabs. A line
- * may end in CRLF, to which a terminal on the way adds another CR. */
+/* Appends indented lines, and escapes all control characters but tabs. Only a
+ * terminal gets no CRs from the ends of lines, because scripts may expect them.
+ */
 static void add_lines(struct buf *out, const char *text)
 {
+	bool trim = isatty(STDOUT_FILENO);
+
 	for (size_t end; *text != '\0'; text += end + (text[end] == '\n')) {
 		size_t n = end = strcspn(text, "\n");
 
-		while (n > 0 && text[n - 1] == '\r' && text[end] == '\n')
+		while (trim && n > 0 && text[n - 1] == '\r' &&
+		       text[end] == '\n')
 			n--;
 		buf_str(out, "\n    ");
 		for (size_t i = 0, length; i < n; i += length + 1) {

@@ -77,7 +77,13 @@ def test_status_and_output_come_back_as_text_and_then_leave_the_network(net):
     done = fleet.first.deploy("run", "-", "--all", "--sign", fleet.key,
                               input=b"printf '\\033[2J\\tx\\ry\\r\\r\\nb  ok'\r\nexit 3\r\n")
     assert (done.returncode, done.stdout) == (
-        1, b"a  failed (status 3)\n    \\x1b[2J\tx\\ry\n    b  ok\n")
+        1, b"a  failed (status 3)\n    \\x1b[2J\tx\\ry\\r\\r\n    b  ok\n")
+    master, slave = os.openpty()
+    with open(master, "rb", buffering=0) as screen:
+        with open(slave, "wb") as terminal:
+            net.run(*fleet.first.argv("run", r"printf 'x\ry\r\r\n'", "--all", "--sign", fleet.key),
+                    stdout=terminal, check=True)
+        assert next(line for line in screen if b"    x" in line) == b"    x\\ry\r\n"
     wait_until(lambda: not fleet.first.stored("answer"), 10, "the output is deleted")
     assert not fleet.first.stored("question") and fleet.status().summary == "0"
     fleet.run(f"#{'x' * 16000}\n: the end").expect("0 ok")
