@@ -6,6 +6,15 @@
 #define READ_BYTES 65536
 #define INVENTORY_MS 3000 /* a neighbor with an empty store sends none */
 #define HISTORY_ROUNDS 5 /* of requests; longer than a dead link stays up */
+#define REQUEST_WAIT_MAX_MS 60000 /* beyond it, the clocks must differ */
+
+int64_t stream_start_ms(int64_t now_ms, int64_t age_ms, int64_t measured_ms)
+{
+	bool same_clock = measured_ms != 0 && measured_ms <= now_ms &&
+			  now_ms - measured_ms <= REQUEST_WAIT_MAX_MS;
+
+	return (same_clock ? measured_ms : now_ms) - age_ms;
+}
 
 struct outlook node_outlook(const struct node *n)
 {

@@ -76,6 +76,12 @@ enum fate {
 	FATE_UNKNOWN
 };
 
+/* Returns the start of a local consumer whose age was age_ms at measured_ms.
+ * Counting back from now_ms would move the start by the time that the request
+ * has waited, and turn owed messages into history. That is only the fallback,
+ * for a measured_ms that is 0 or comes from another time namespace. */
+int64_t stream_start_ms(int64_t now_ms, int64_t age_ms, int64_t measured_ms);
+
 struct outlook node_outlook(const struct node *n);
 /* Begins a cursor, and sets its start: after that position, or afresh if it is
  * NULL or was never reached. Returns whether nothing after it has been lost. */

@@ -215,7 +215,7 @@ SCHEMA = {
                   "key": digits(44), "proof": digits(88)}, {}),
     "Follow": ({"seeds": text},
                {"network": name, "max_data": integer(0, DATA_MAX),
-                "topics": text, "age": integer(0, SEQ_MAX),
+                "topics": text, "age": integer(0, SEQ_MAX), "uptime": integer(0, SEQ_MAX),
                 **dict.fromkeys(["receive", "skip", "catch_up", "sign",
                                  "require_signed", "values", "copies"], boolean)}),
     "Receipt": ({"state": word("numbered", "taken", "dropped", "unknown"),

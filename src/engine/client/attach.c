@@ -40,8 +40,12 @@ static void say_follow(struct attach *a)
 		.require_signed = o->subscribes && c->security.require_signed
 	};
 	m.follow.says_age = o->subscribes;
-	if (a->resumes)
-		m.follow.age_ms = (uint64_t)(clock_ms() - a->since_ms) + 1;
+	if (a->resumes) {
+		int64_t now_ms = clock_ms();
+
+		m.follow.age_ms = (uint64_t)(now_ms - a->since_ms) + 1;
+		m.follow.uptime_ms = (uint64_t)now_ms;
+	}
 	if (o->subscribes && *o->topics != '\0')
 		m.follow.topics =
 			(struct plain_text){ o->topics, strlen(o->topics) };

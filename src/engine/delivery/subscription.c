@@ -338,6 +338,8 @@ uint64_t sub_evicted(struct sub *s)
 
 enum err sub_resume(struct sub *s, const struct node_options *o)
 {
+	/* In this order, a pause cannot make the start later than it was. */
+	int64_t now_ms = clock_ms();
 	int64_t age_ms = clock_wall_ms() - (int64_t)o->taken_since;
 
 	if (o->taken_since == 0)
@@ -346,8 +348,8 @@ enum err sub_resume(struct sub *s, const struct node_options *o)
 	 * lists the messages already consumed: deliver all others. */
 	if (age_ms < -SLACK_MS && o->taken_count > 0)
 		age_ms = (int64_t)o->taken_since;
-	if (age_ms > clock_ms() - s->since_ms)
-		s->since_ms = clock_ms() - age_ms;
+	if (age_ms > now_ms - s->since_ms)
+		s->since_ms = now_ms - age_ms;
 	s->complete_ms = o->taken_ms;
 	for (size_t i = 0; i < o->taken_count; i++)
 		if (!ledger_resume(&s->ledger, &o->taken[i]))

@@ -43,8 +43,11 @@ static bool can_serve(const struct config *c, const struct msg_follow *m)
 /* A filter that is too long is left to the client, which applies it anyway. */
 static void subscribe(struct guest *g, const struct msg_follow *m)
 {
+	int64_t since_ms = stream_start_ms(clock_ms(), (int64_t)m->age_ms,
+					   (int64_t)m->uptime_ms);
+
 	g->cursor =
-		(struct cursor){ .since_ms = clock_ms() - (int64_t)m->age_ms,
+		(struct cursor){ .since_ms = since_ms,
 				 .fresh = m->age_ms == 0,
 				 .skips = m->says_age ? !m->catch_up : m->skip,
 				 .old_client = !m->says_age };

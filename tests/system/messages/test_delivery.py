@@ -55,6 +55,16 @@ def start_reader(net, *options, settings=None):
     return reader
 
 
+def resume_reader(reader, daemon, late):
+    """A late daemon reads the reader's request 1.5 s after it was sent, just within its timeout."""
+    if late:
+        pause(daemon)
+    reader.process.send_signal(signal.SIGCONT)
+    if late:
+        time.sleep(1.5)
+        daemon.send_signal(signal.SIGCONT)
+
+
 def seqs(events):
     return [event[1] for event in events]
 
@@ -79,17 +89,18 @@ def test_since_last_accounts_for_the_first_burst_of_an_older_daemon(net, source,
     assert_accounted(Consumer(net).stdout(*SINCE_LAST, settings=source), BURST, bool(store))
 
 
-@stores
+@pytest.mark.parametrize("store, late", [({}, False), (SMALL_STORE, False), (SMALL_STORE, True)],
+                         ids=["kept", "evicted", "late"])
 @pytest.mark.sanitize
-def test_client_accounts_for_a_first_burst_while_its_daemon_restarts(net, store):
+def test_client_accounts_for_a_first_burst_while_its_daemon_restarts(net, store, late):
     daemon, remote = start_daemons(net, store)
     net.wait_connected([daemon, remote, net.peer(settings=NO_CLIENTS)])
     reader = start_reader(net)
     pause(reader.process)  # or it would soon become a member itself
     assert daemon.ends() == 0
     publish(remote, padded(BURST))
-    net.peer(port=port_of(daemon), wait=True)
-    reader.process.send_signal(signal.SIGCONT)
+    daemon = net.peer(port=port_of(daemon), wait=True)
+    resume_reader(reader, daemon, late)
     assert_accounted(reader, BURST, bool(store))
 
 
@@ -101,7 +112,8 @@ def test_trimming_neighbors_keep_a_burst_for_a_daemon_that_stopped_gracefully(ne
     assert remote.status()["store_messages"] == BURST
 
 
-def test_client_without_catch_up_gets_what_came_while_its_daemon_restarted(net):
+@pytest.mark.parametrize("late", [False, True], ids=["prompt", "late"])
+def test_client_without_catch_up_gets_what_came_while_its_daemon_restarted(net, late):
     daemon, remote = start_daemons(net, FROM_NOW)
     publish(remote, [b"history"])
     wait_until(lambda: daemon.status()["delivered"] == 1)
@@ -113,8 +125,9 @@ def test_client_without_catch_up_gets_what_came_while_its_daemon_restarted(net):
     pause(reader.process)
     assert daemon.ends() == 0
     assert net.send([b"meanwhile"]).returncode == 0
-    net.wait_connected([remote, net.peer(port=port_of(daemon))])
-    reader.process.send_signal(signal.SIGCONT)
+    daemon = net.peer(port=port_of(daemon))
+    net.wait_connected([remote, daemon])
+    resume_reader(reader, daemon, late)
     reader.wait(2)
     assert (reader.data(), reader.lost) == (["before", "meanwhile"], [])
 

@@ -21,6 +21,26 @@ static struct fixture *with_store_of(uint64_t messages)
 	 assert_false(node_read((f)->node, (f)->now, &cursor)), \
 	 assert_transcript(events))
 
+TEST(start_of_a_consumer_does_not_depend_on_when_its_request_is_read)
+{
+	static const struct {
+		int64_t now_ms, age_ms, measured_ms, start_ms;
+	} rows[] = {
+		{ 9000, 500, 9000, 8500 },
+		{ 9001, 500, 9000, 8500 },
+		{ 69000, 500, 9000, 8500 },
+		{ 9100, 20000, 9000, -11000 }, /* resumed from before the boot */
+		{ 9000, 500, 0, 8500 },        /* a client before 0.9.0 */
+		{ 69001, 500, 9000, 68501 },   /* its clock is behind, */
+		{ 9000, 500, 9001, 8500 },     /* or ahead */
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		assert_int_equal(stream_start_ms(rows[i].now_ms, rows[i].age_ms,
+						 rows[i].measured_ms),
+				 rows[i].start_ms);
+}
+
 TEST(messages_are_read_once_in_order_of_arrival)
 {
 	struct fixture *f = with_store_of(100);
