@@ -40,6 +40,7 @@ static void say_follow(struct attach *a)
 		.require_signed = o->subscribes && c->security.require_signed
 	};
 	m.follow.says_age = o->subscribes;
+	m.follow.uptime_ms = (uint64_t)a->since_ms; /* its age was 0 then */
 	if (a->resumes) {
 		int64_t now_ms = clock_ms();
 

@@ -14,8 +14,8 @@ struct attach {
 	bool receive; /* request the stream */
 	bool skip;    /* omit the history of the stream */
 	bool values;  /* the connection is only for values */
-	bool resumes; /* continue a subscription that started at since_ms */
-	int64_t since_ms;
+	bool resumes; /* this is not the subscription's first attempt */
+	int64_t since_ms; /* the start of the subscription; or 0 */
 	bool hasty;  /* use a short timeout, in case the daemon hangs */
 	int stop_fd; /* ends all waits when it becomes readable */
 	/* Optional. Is called often during a wait, which ends if it fails. */

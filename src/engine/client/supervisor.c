@@ -88,7 +88,7 @@ static void prepare_link(const struct endpoint *e, struct attach *a,
 	a->stop_fd = e->stop_fd;
 	a->receive = stream && e->me->sub != NULL;
 	a->resumes = e->role != ROLE_STARTING && e->me->sub != NULL;
-	a->since_ms = a->resumes ? sub_since_ms(e->me->sub) : 0;
+	a->since_ms = e->me->sub != NULL ? sub_since_ms(e->me->sub) : 0;
 }
 
 static enum offer find_daemon(struct endpoint *e, struct attach *a,

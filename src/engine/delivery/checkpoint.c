@@ -340,9 +340,10 @@ static void add_to_file(struct checkpoint *t)
  * back tells nothing. */
 static int64_t taken_ms(const struct checkpoint *t)
 {
+	int64_t now_ms = clock_ms(); /* first, as in sub_resume */
 	int64_t away_ms = clock_wall_ms() - (int64_t)t->until;
 
-	return t->until != 0 && away_ms > 0 ? clock_ms() - away_ms : INT64_MAX;
+	return t->until != 0 && away_ms > 0 ? now_ms - away_ms : INT64_MAX;
 }
 
 enum err checkpoint_open(struct checkpoint *t, struct buf *ranges,

@@ -12,6 +12,9 @@
 
 #define IN_FLIGHT_MS \
 	1000 /* the last messages of a killed daemon may take this long */
+/* A new reader that has waited at most this long starts now, which spares it
+ * reading the store to skip the history. */
+#define PROMPT_MS 100
 #define PIECES_MAX 256 /* ranges examined for one request */
 #define UNREAD_MAX \
 	(16 << 20) /* bytes of unread replies; more drops the client */
@@ -43,12 +46,14 @@ static bool can_serve(const struct config *c, const struct msg_follow *m)
 /* A filter that is too long is left to the client, which applies it anyway. */
 static void subscribe(struct guest *g, const struct msg_follow *m)
 {
-	int64_t since_ms = stream_start_ms(clock_ms(), (int64_t)m->age_ms,
+	int64_t now_ms = clock_ms();
+	int64_t since_ms = stream_start_ms(now_ms, (int64_t)m->age_ms,
 					   (int64_t)m->uptime_ms);
+	bool fresh = m->age_ms == 0 && now_ms - since_ms <= PROMPT_MS;
 
 	g->cursor =
 		(struct cursor){ .since_ms = since_ms,
-				 .fresh = m->age_ms == 0,
+				 .fresh = fresh,
 				 .skips = m->says_age ? !m->catch_up : m->skip,
 				 .old_client = !m->says_age };
 	if (m->topics.n > 0 && m->topics.n < sizeof g->topics)

@@ -1,5 +1,6 @@
 """When a program is a client of its machine's daemon, and when a member (docs/local.md)."""
 
+import json
 import os
 import shutil
 import signal
@@ -11,10 +12,11 @@ import tempfile
 from pathlib import Path
 from subprocess import PIPE
 
+import client
 import pytest
 from local_helpers import pause
 from local_host import KEY, OTHER_KEY, LocalHost
-from net import BIN, PEER, SLOW, free_port, holds, wait_until
+from net import BIN, DEADLINE, PEER, SLOW, free_port, holds, wait_until
 
 NOBODY = 65534
 BOTH_KINDS = pytest.mark.parametrize("kind", ["pipeline", "library"])
@@ -48,6 +50,20 @@ def relay(sender, line, *readers):
 def wait_only_member(local, far, clients=1):
     wait_until(lambda: far.neighbors() == {local.listen}, what="only the daemon is linked")
     local.wait_clients(clients)
+
+
+def next_follow(local):
+    """Listens in place of a killed daemon, and returns the request of a client."""
+    local.socket.unlink()
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.settimeout(DEADLINE * SLOW)
+        with tempfile.TemporaryDirectory() as short:  # the path of a socket has at most 107 bytes
+            os.symlink(local.socket.parent, f"{short}/run")
+            listener.bind(f"{short}/run/{local.socket.name}")
+        listener.listen()
+        with listener.accept()[0] as connection, connection.makefile("rb") as stream:
+            head = stream.read(client.HEAD_BYTES)
+            return json.loads(stream.read(int.from_bytes(head[4:], "big")))
 
 
 def members(local):
@@ -268,6 +284,7 @@ def test_cut_off_clients_say_so_and_the_library_resumes(local, far):
     daemon.kill()
     assert pipeline.wait() == 69 and local.socket.name in pipeline.err()
     wait_until(lambda: local.socket.name in library.err())
+    assert next_follow(local)["age"] > 0, "it keeps its start"
     local.daemon()
     relay(far, b"back", library)
 

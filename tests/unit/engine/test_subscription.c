@@ -10,6 +10,7 @@
 
 static struct sub *sub;
 static int64_t now_ms;
+static int64_t pause_ms; /* follows each reading of the wall clock */
 static int readies, wakes;
 
 /* A virtual clock in place of io/os/clock.c. A timed wait advances it. */
@@ -20,7 +21,8 @@ int64_t clock_ms(void)
 
 int64_t clock_wall_ms(void)
 {
-	return now_ms + WALL_MS;
+	now_ms += pause_ms;
+	return now_ms - pause_ms + WALL_MS;
 }
 
 struct timespec clock_monotonic_at(int64_t then_ms)
@@ -229,7 +231,9 @@ SUB_TEST(checkpoint_restores_the_start_and_the_delivered_ranges)
 				  .taken_ms = 200 };
 
 	subscribe((struct sub_options){ 0 });
+	pause_ms = 1000;
 	assert_int_equal(sub_resume(sub, &o), ERR_OK);
+	pause_ms = 0;
 	assert_int_equal(sub_since_ms(sub), 100);
 	check("a1-4", "a4");
 	put_unnamed(5000);

@@ -162,7 +162,7 @@ static const struct {
 	{ "{'type':'Look','origin':'1.2.3.4:5','incarnation':3,'seq':" MAX "}",
 	  { .type = MSG_LOOK, .look = { true, { 3, A1 }, SEQ_MAX } } },
 	{ "{'type':'Follow','seeds':'a:1 b:2','receive':true,'max_data':9,"
-	  "'topics':'a.* b','age':8,'uptime':70}",
+	  "'topics':'a.* b','age':8,'uptime':" MAX "}",
 	  { .type = MSG_FOLLOW,
 	    .follow = { .seeds = { "a:1 b:2", 7 },
 			.receive = true,
@@ -170,7 +170,7 @@ static const struct {
 			.topics = { "a.* b", 5 },
 			.says_age = true,
 			.age_ms = 8,
-			.uptime_ms = 70 } } },
+			.uptime_ms = SEQ_MAX } } },
 	{ "{'type':'Receipt','state':'dropped','ranges':[]}",
 	  { .type = MSG_RECEIPT, .receipt.state = RECEIPT_DROPPED } },
 	{ "{'type':'Query','name':'up','within_ms':5,'data':'aGk='}",
