@@ -3,7 +3,8 @@
 import signal
 import sys
 import time
-from contextlib import closing
+from contextlib import closing, suppress
+from pathlib import Path
 from subprocess import PIPE
 
 import client
@@ -65,6 +66,12 @@ def resume_reader(reader, daemon, late):
         daemon.send_signal(signal.SIGCONT)
 
 
+def has_socket(process):
+    with suppress(FileNotFoundError):  # a descriptor was closed meanwhile
+        return any(fd.is_socket() for fd in Path(f"/proc/{process.pid}/fd").iterdir())
+    return False
+
+
 def seqs(events):
     return [event[1] for event in events]
 
@@ -102,6 +109,19 @@ def test_client_accounts_for_a_first_burst_while_its_daemon_restarts(net, store,
     daemon = net.peer(port=port_of(daemon), wait=True)
     resume_reader(reader, daemon, late)
     assert_accounted(reader, BURST, bool(store))
+
+
+def test_new_checkpoint_starts_before_a_late_daemon_answers(net):
+    daemon, _ = start_daemons(net)
+    pause(daemon)
+    reader = Consumer(net).stdout(*SINCE_LAST)
+    wait_until(lambda: has_socket(reader.process), what="the reader calls its daemon")
+    calling = time.time()
+    time.sleep(0.2)
+    daemon.send_signal(signal.SIGCONT)
+    checkpoint = net.directory / "checkpoint" / "printed"
+    wait_until(checkpoint.exists)
+    assert int(checkpoint.read_text().split()[1]) <= calling * 1000 + 1
 
 
 def test_trimming_neighbors_keep_a_burst_for_a_daemon_that_stopped_gracefully(net):
