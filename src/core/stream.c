@@ -181,6 +181,18 @@ static void survey(const struct gossip *g, struct cursor *c)
 
 /* --- reading --- */
 
+/* Returns the place before the first stored message that is not history. The
+ * survey has reported all earlier ones as skipped, so they need not be read. */
+static uint64_t end_of_history(const struct gossip *g, const struct cursor *c)
+{
+	const struct stored *e = c->fresh ? NULL : g->store.first;
+
+	for (; e != NULL; e = e->next)
+		if (e->v.last > guarantee_start(g, e->run, c->since_ms))
+			return e->place - slice_count(&e->v);
+	return g->store.arrived;
+}
+
 static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 {
 	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
@@ -189,7 +201,7 @@ static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 	c->revision = g->store.revision;
 	c->began = g->store.arrived;
 	c->offset = g->store.arrived_bytes;
-	c->place = c->fresh && c->skips ? c->began : 0;
+	c->place = c->skips ? end_of_history(g, c) : 0;
 	c->came_ms = now_ms;
 	c->behind_ms = INT64_MIN;
 }

@@ -12,8 +12,8 @@
 
 #define IN_FLIGHT_MS \
 	1000 /* the last messages of a killed daemon may take this long */
-/* A new reader that has waited at most this long starts now, which spares it
- * reading the store to skip the history. */
+/* A new reader that has waited at most this long starts now, which saves
+ * searching the store for the end of the history. */
 #define PROMPT_MS 100
 #define PIECES_MAX 256 /* ranges examined for one request */
 #define UNREAD_MAX \

@@ -114,6 +114,20 @@ TEST(start_of_the_cursor_divides_history_from_owed_messages)
 	fixture_free(f);
 }
 
+TEST(unwanted_history_is_not_read_up_to_the_first_owed_message)
+{
+	struct fixture *f = with_store_of(100);
+	struct cursor c = { .put = transcribe,
+			    .since_ms = f->now + 10,
+			    .skips = true };
+
+	cursor = c;
+	check(f, "0 sends a1-2 b1; jump 10", "-a1-2 -b1 current");
+	cursor = c;
+	check(f, "0 sends a3-4 together", "-b1 -a1-2 a3-4 current");
+	fixture_free(f);
+}
+
 TEST(verdict_and_late_arrival_reach_a_cursor_at_the_end)
 {
 	struct fixture *f = with_store_of(100);
