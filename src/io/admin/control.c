@@ -258,9 +258,9 @@ static void *run(void *arg)
 
 		if (fd >= 0)
 			let_in(c, fd);
-		else if (errno == EAGAIN)
+		else if (errno == EAGAIN || errno == EINTR) /* after a pause */
 			(void)unix_socket_restore(&c->socket);
-		else if (errno != EINTR && errno != ECONNABORTED)
+		else if (errno != ECONNABORTED)
 			waker_sleep(&c->waker, clock_ms() + REST_MS);
 	}
 	return NULL;

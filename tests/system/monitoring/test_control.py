@@ -3,11 +3,13 @@
 import json
 import os
 import re
+import signal
 import socket
 import subprocess
 
 import client
 import pytest
+from local_host import listens
 from net import PEER, SEED, SLOW, wait_until
 
 
@@ -97,6 +99,19 @@ def test_the_prompt_and_the_socket_may_ask_the_neighbors_at_once(net):
     for i in range(n):
         assert talk(path, f"get {i + n:032x}\n".encode()) == b"no such message\n"
     wait_until(lambda: a.lines().count(b"no such message") == n)
+
+
+def test_frequent_pauses_do_not_postpone_the_return_of_a_removed_socket(net, seed):
+    peer = net.peer(wait=True)
+    path = path_of(net, f"peer-{port_of(peer)}")
+
+    def answers_after_a_pause():
+        peer.send_signal(signal.SIGSTOP)
+        peer.send_signal(signal.SIGCONT)
+        return listens(path)
+    path.unlink()
+    wait_until(answers_after_a_pause)
+    assert peer.address in ask(net, PEER, port_of(peer), "status")
 
 
 def test_without_a_port_the_only_one_is_meant(net, seed):
