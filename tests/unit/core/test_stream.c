@@ -128,6 +128,27 @@ TEST(unwanted_history_is_not_read_up_to_the_first_owed_message)
 	fixture_free(f);
 }
 
+TEST(history_ends_at_a_different_seq_in_each_run)
+{
+	struct fixture *f = with_store_of(100);
+
+	cursor.since_ms = f->now + 10;
+	cursor.skips = true;
+	check(f, "0 sends a1-2; jump 10; 0 sends b1", "-a1-2 b1 current");
+	fixture_free(f);
+}
+
+TEST(batch_that_is_only_partly_history_is_read)
+{
+	struct fixture *f = with_store_of(100);
+
+	cursor.since_ms = f->now;
+	cursor.skips = true;
+	hear_stamp(f, 2, 1000, 0);
+	check(f, "0 sends a1-3 together", "-a1-2 a1-3 current");
+	fixture_free(f);
+}
+
 TEST(verdict_and_late_arrival_reach_a_cursor_at_the_end)
 {
 	struct fixture *f = with_store_of(100);

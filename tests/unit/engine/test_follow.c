@@ -12,12 +12,20 @@
 #define SINCE_MS 500000
 
 static int64_t now_ms;
+static int64_t fetched_ms; /* the start that the node was told of; or 0 */
 
 int64_t __wrap_clock_ms(void);
+void __wrap_hub_fetch_since(struct hub *h, int64_t since_ms);
 
 int64_t __wrap_clock_ms(void)
 {
 	return now_ms;
+}
+
+void __wrap_hub_fetch_since(struct hub *h, int64_t since_ms)
+{
+	(void)h;
+	fetched_ms = since_ms;
 }
 
 /* The client asks at that age, and the daemon reads it delay_ms later. */
@@ -41,6 +49,7 @@ static struct cursor follow(bool resumes, int64_t age_ms, int64_t delay_ms)
 	assert_int_equal(config_set_text(&config, "seeds.a=127.0.0.1:1", &why),
 			 ERR_OK);
 	now_ms = SINCE_MS + age_ms;
+	fetched_ms = 0;
 	assert_int_equal(hub_new(&me.hub, &me, &o), ERR_OK);
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
 	kept = dup(pair[1]);
@@ -75,5 +84,6 @@ TEST(only_a_new_reader_that_is_served_promptly_starts_afresh)
 
 		assert_int_equal(c.fresh, rows[i].fresh);
 		assert_in_range(c.since_ms, SINCE_MS - 1, SINCE_MS);
+		assert_int_equal(fetched_ms, c.fresh ? 0 : c.since_ms);
 	}
 }

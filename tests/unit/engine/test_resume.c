@@ -350,6 +350,19 @@ FIXTURE_TEST(also_when_the_file_cannot_be_written_anew)
 	resume_close(f->resume);
 }
 
+FIXTURE_TEST(a_new_checkpoint_starts_with_its_program)
+{
+	int64_t first_ms = clock_ms(), wall_ms = clock_wall_ms(), slack_ms;
+
+	f->member.started_ms = first_ms - 5000;
+	f->node.self.incarnation = (uint64_t)wall_ms;
+	begin(f);
+	slack_ms = clock_ms() - first_ms + 2; /* both clocks round down */
+	assert_in_range(f->node.taken_since, wall_ms - 5000 - slack_ms,
+			wall_ms - 5000 + slack_ms);
+	resume_close(f->resume);
+}
+
 /* The runs that began since the first start are followed. */
 static void expect_good_file(struct fixture *f)
 {
