@@ -87,3 +87,15 @@ TEST(only_an_answer_of_the_name_server_replaces_a_copy)
 	remembered_write("a", &a, true);
 	assert_remembers("127.0.0.9");
 }
+
+TEST(an_address_that_the_name_has_gained_is_remembered)
+{
+	struct addresses a = { 2,
+			       { { { 127, 0, 0, 1 }, .family = ADDR_V4 },
+				 { { 127, 0, 0, 2 }, .family = ADDR_V4 } } };
+
+	for (size_t copy = 0; copy < COPIES; copy++)
+		put(copy, 1);
+	remembered_write("a", &a, true);
+	assert_int_equal(remembered_read("a").n, 2);
+}
