@@ -193,8 +193,19 @@ static uint64_t end_of_history(const struct gossip *g, const struct cursor *c)
 	return g->store.arrived;
 }
 
+static bool has_message_after(const struct gossip *g, int64_t ms)
+{
+	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
+		if (timeline_head(&r->timeline).seq >
+		    guarantee_start(g, r, ms + 1))
+			return true;
+	return false;
+}
+
 static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 {
+	if (c->fresh_if_idle)
+		c->fresh = !has_message_after(g, c->since_ms);
 	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
 		survey_run(g, c, r);
 	c->begun = true;

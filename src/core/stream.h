@@ -28,6 +28,9 @@ struct cursor {
 	uint64_t unshown; /* own messages from this seq on wait; 0: none do */
 	bool alone;       /* SUB_CURRENT need not wait for neighbors */
 	bool committed;   /* messages wait until the journal has them */
+	/* The first read sets `fresh` if no message is newer than since_ms.
+	 * That millisecond is then history, and the store is not searched. */
+	bool fresh_if_idle;
 
 	bool begun, current;
 	bool fetching; /* history is known that has not been read */

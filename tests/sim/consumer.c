@@ -137,7 +137,8 @@ static void subscribe(struct consumer *c)
 	c->cursor = (struct cursor){ .put = put,
 				     .ctx = c,
 				     .since_ms = c->start.ms,
-				     .fresh = from_now || c->client,
+				     .fresh = from_now,
+				     .fresh_if_idle = !from_now && c->client,
 				     .skips = from_now || !limits->catch_up };
 	c->ledger = (struct ledger){ .emit = emit,
 				     .ctx = c,

@@ -12,9 +12,6 @@
 
 #define IN_FLIGHT_MS \
 	1000 /* the last messages of a killed daemon may take this long */
-/* A new reader that has waited at most this long starts now, which saves
- * searching the store for the end of the history. */
-#define PROMPT_MS 100
 #define PIECES_MAX 256 /* ranges examined for one request */
 #define UNREAD_MAX \
 	(16 << 20) /* bytes of unread replies; more drops the client */
@@ -46,14 +43,12 @@ static bool can_serve(const struct config *c, const struct msg_follow *m)
 /* A filter that is too long is left to the client, which applies it anyway. */
 static void subscribe(struct guest *g, const struct msg_follow *m)
 {
-	int64_t now_ms = clock_ms();
-	int64_t since_ms = stream_start_ms(now_ms, (int64_t)m->age_ms,
+	int64_t since_ms = stream_start_ms(clock_ms(), (int64_t)m->age_ms,
 					   (int64_t)m->uptime_ms);
-	bool fresh = m->age_ms == 0 && now_ms - since_ms <= PROMPT_MS;
 
 	g->cursor =
 		(struct cursor){ .since_ms = since_ms,
-				 .fresh = fresh,
+				 .fresh_if_idle = m->age_ms == 0,
 				 .skips = m->says_age ? !m->catch_up : m->skip,
 				 .old_client = !m->says_age };
 	if (m->topics.n > 0 && m->topics.n < sizeof g->topics)
@@ -109,7 +104,7 @@ static void on_follow(struct host *h, struct guest *g,
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
 	subscribe(g, m);
-	if (g->accepted && !g->cursor.fresh)
+	if (g->accepted && g->cursor.since_ms < clock_ms())
 		hub_fetch_since(h->me->hub, g->cursor.since_ms);
 	g->data_max = m->data_max;
 	g->copies = m->copies;

@@ -114,6 +114,23 @@ TEST(start_of_the_cursor_divides_history_from_owed_messages)
 	fixture_free(f);
 }
 
+TEST(new_reader_is_owed_what_follows_the_millisecond_of_its_start)
+{
+	struct fixture *f = with_store_of(100);
+	struct cursor c = { .put = transcribe,
+			    .since_ms = f->now + 10,
+			    .skips = true,
+			    .fresh_if_idle = true };
+
+	cursor = c;
+	check(f, "0 sends a1 b1; jump 10; 0 sends c1; jump 1",
+	      "-a1 -b1 -c1 current");
+	cursor = c;
+	cursor.since_ms = f->now;
+	check(f, "jump 1; 0 sends b2", "-a1 -c1 -b1 b2 current");
+	fixture_free(f);
+}
+
 TEST(unwanted_history_is_not_read_up_to_the_first_owed_message)
 {
 	struct fixture *f = with_store_of(100);

@@ -66,24 +66,25 @@ static struct cursor follow(bool resumes, int64_t age_ms, int64_t delay_ms)
 	return g.cursor;
 }
 
-TEST(only_a_new_reader_that_is_served_promptly_starts_afresh)
+TEST(a_reader_keeps_its_start_whenever_it_is_served)
 {
 	static const struct {
 		bool resumes;
 		int64_t age_ms, delay_ms;
-		bool fresh;
+		bool fetches;
 	} rows[] = {
-		{ false, 0, 0, true },    { false, 40, 60, true },
-		{ false, 0, 101, false }, { false, 2000, 0, false },
-		{ true, 0, 0, false },    { true, 90000, 1500, false },
+		{ false, 0, 0, false },  { false, 0, 1, true },
+		{ false, 40, 60, true }, { false, 2000, 0, true },
+		{ true, 0, 0, true },    { true, 90000, 1500, true },
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct cursor c = follow(rows[i].resumes, rows[i].age_ms,
 					 rows[i].delay_ms);
 
-		assert_int_equal(c.fresh, rows[i].fresh);
+		assert_false(c.fresh);
+		assert_int_equal(c.fresh_if_idle, !rows[i].resumes);
 		assert_in_range(c.since_ms, SINCE_MS - 1, SINCE_MS);
-		assert_int_equal(fetched_ms, c.fresh ? 0 : c.since_ms);
+		assert_int_equal(fetched_ms, rows[i].fetches ? c.since_ms : 0);
 	}
 }
