@@ -204,8 +204,11 @@ static bool has_message_after(const struct gossip *g, int64_t ms)
 
 static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 {
-	if (c->fresh_if_idle)
+	if (c->fresh_if_idle) {
 		c->fresh = !has_message_after(g, c->since_ms);
+		if (!c->fresh) /* then that millisecond is over */
+			c->since_ms++;
+	}
 	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
 		survey_run(g, c, r);
 	c->begun = true;

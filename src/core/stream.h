@@ -28,8 +28,8 @@ struct cursor {
 	uint64_t unshown; /* own messages from this seq on wait; 0: none do */
 	bool alone;       /* SUB_CURRENT need not wait for neighbors */
 	bool committed;   /* messages wait until the journal has them */
-	/* The first read sets `fresh` if no message is newer than since_ms.
-	 * That millisecond is then history, and the store is not searched. */
+	/* The first read takes messages up to and including since_ms for
+	 * history. If none is newer it sets `fresh`, which saves a search. */
 	bool fresh_if_idle;
 
 	bool begun, current;

@@ -125,9 +125,10 @@ TEST(new_reader_is_owed_what_follows_the_millisecond_of_its_start)
 	cursor = c;
 	check(f, "0 sends a1 b1; jump 10; 0 sends c1; jump 1",
 	      "-a1 -b1 -c1 current");
+	assert_true(cursor.fresh);
+	assert_int_equal(cursor.since_ms, c.since_ms);
 	cursor = c;
-	cursor.since_ms = f->now;
-	check(f, "jump 1; 0 sends b2", "-a1 -c1 -b1 b2 current");
+	check(f, "0 sends b2", "-a1 -c1 -b1 b2 current");
 	fixture_free(f);
 }
 
