@@ -1,9 +1,9 @@
 #include "deploy/channel.h"
 
-#include <errno.h>
+#include "io/os/receive.h"
+
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <unistd.h>
 
 union control {
 	struct cmsghdr header;
@@ -28,12 +28,7 @@ bool channel_pair(int type, int ends[2])
 /* A read with a timeout fails with EINTR when a stopped process continues. */
 static ssize_t read_again(void *fd, char *bytes, size_t size)
 {
-	ssize_t n;
-
-	do
-		n = read(*(int *)fd, bytes, size);
-	while (n < 0 && errno == EINTR);
-	return n;
+	return receive_uninterrupted(*(int *)fd, bytes, size, 0);
 }
 
 FILE *channel_reader(int *fd)
