@@ -139,8 +139,8 @@ struct answer *ask_peer(const struct question *q, const struct addr *to)
 	return ask(q, q->to_peers, to, 1, ERR_OK);
 }
 
-struct answer *ask_seed(const struct question *q,
-			const struct config_seed *seed)
+static struct answer *ask_by_name(const struct question *q,
+				  const struct config_seed *seed)
 {
 	const struct addr any = { 0 };
 	struct addr v[SOCK_RESOLVE_MAX];
@@ -148,4 +148,23 @@ struct answer *ask_seed(const struct question *q,
 	enum err e = seed_names_look_up(seed, &any, q->waker, v, &n, &count);
 
 	return ask(q, q->to_seeds, v, e == ERR_OK ? n : 0, e);
+}
+
+struct answer *ask_seed(const struct question *q,
+			const struct config_seed *seed)
+{
+	static _Atomic bool any_has_answered;
+	struct answer *a = ask_by_name(q, seed);
+
+	/* As in seed_talk: the remembered address may be outdated. */
+	if (a != NULL && a->e != ERR_OK && a->e != ERR_STOPPED &&
+	    !addr_is_none(&a->who) &&
+	    lookup_has_moved(seed->host, &a->who, q->waker, INT64_MAX,
+			     &any_has_answered)) {
+		answer_release(a);
+		a = ask_by_name(q, seed);
+	}
+	if (a != NULL && a->e == ERR_OK)
+		any_has_answered = true;
+	return a;
 }

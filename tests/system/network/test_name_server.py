@@ -127,7 +127,7 @@ def test_wait_holds_without_a_remembered_address(net, network, dns):
         assert all(command.wait(40) != 0 for command in commands)
 
 
-@pytest.mark.parametrize("delay, command", [(0.4, "map"), (1.2, "members")])
+@pytest.mark.parametrize("delay, command", [(0.4, "map"), (1.2, "map"), (1.2, "members")])
 def test_a_slow_name_server_tells_a_command_where_the_seeds_have_moved(net, network, dns, delay,
                                                                        command):
     edge = bad_days_fleet.create(net, network)[-1]
