@@ -7,6 +7,9 @@
 #include <stdlib.h>
 
 #define ASK_MS 1000 /* io/transport/talk.h extends it for distant daemons */
+#define OTHER_SEEDS_MS 200 /* for their answers, after one seed has failed */
+
+static _Atomic bool any_seed_has_answered;
 
 struct answer *answer_own(const struct message *reply)
 {
@@ -150,21 +153,31 @@ static struct answer *ask_by_name(const struct question *q,
 	return ask(q, q->to_seeds, v, e == ERR_OK ? n : 0, e);
 }
 
+/* Returns whether a slow name server replaces the address that has failed. The
+ * map waits for every seed, so this is brief if another one has answered. */
+static bool has_moved(const char *host, const struct addr *from,
+		      struct waker *w)
+{
+	static const _Atomic bool dispensable = true;
+
+	return lookup_has_moved(host, from, w, clock_ms() + OTHER_SEEDS_MS,
+				&dispensable) ||
+	       (!any_seed_has_answered &&
+		lookup_has_moved(host, from, w, INT64_MAX, &dispensable));
+}
+
 struct answer *ask_seed(const struct question *q,
 			const struct config_seed *seed)
 {
-	static _Atomic bool any_has_answered;
 	struct answer *a = ask_by_name(q, seed);
 
-	/* As in seed_talk: the remembered address may be outdated. */
 	if (a != NULL && a->e != ERR_OK && a->e != ERR_STOPPED &&
 	    !addr_is_none(&a->who) &&
-	    lookup_has_moved(seed->host, &a->who, q->waker, INT64_MAX,
-			     &any_has_answered)) {
+	    has_moved(seed->host, &a->who, q->waker)) {
 		answer_release(a);
 		a = ask_by_name(q, seed);
 	}
 	if (a != NULL && a->e == ERR_OK)
-		any_has_answered = true;
+		any_seed_has_answered = true;
 	return a;
 }
