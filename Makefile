@@ -174,6 +174,7 @@ $(BUILD)/unit/engine/test_follow: SCARCE += -Wl,--wrap=hub_fetch_since
 $(BUILD)/unit/io/test_lookup: SCARCE += -Wl,--wrap=sock_resolve
 $(BUILD)/unit/io/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/io/test_notice_ask: SCARCE += -Wl,--wrap=talk_recv_raw,--wrap=sock_flow
+$(BUILD)/unit/io/test_receive: SCARCE += -Wl,--wrap=recv,--wrap=poll
 $(BUILD)/unit/io/test_spawn: SCARCE += -Wl,--wrap=opendir
 $(BUILD)/unit/io/test_state: SCARCE += -Wl,--wrap=fsync
 $(BUILD)/unit/seed/test_seed_service: SCARCE += -Wl,--wrap=sock_connect

@@ -4,8 +4,8 @@
 
 #include <sys/types.h>
 
-/* As recv, but never fails with EINTR. Repeated pauses of the process cannot
- * postpone the timeout forever, and a long one counts as a second at most. */
+/* As recv, but never fails with EINTR. Only the first pause of the process
+ * restarts the timeout; each later one counts, for a second at most. */
 ssize_t receive_uninterrupted(int fd, void *bytes, size_t size, int flags);
 
 #endif

@@ -70,7 +70,7 @@ def test_completion_offers_what_is_expected_at_the_cursor(net, shell):
         pytest.skip(f"{shell} is not installed")
     source = (ROOT / f"packaging/completion/seedpeer-deploy.{shell}").read_text()
     script = net.directory / "completion"  # with time limits that a busy machine can keep
-    script.write_text(re.sub(r"(timeout|--wait) [\d.]+", r"\1 30", source))
+    script.write_text(re.sub("(?<=timeout )3 |(?<=--wait )0[.]2 ", "30 ", source))
     fleet = Fleet(net, "web1")
     for name in "app", "site":
         fleet.push(fleet.target(name), fleet.source("1")).expect("0 applied")
