@@ -161,10 +161,8 @@ def test_the_server_rests_while_it_is_out_of_descriptors(net):
     host = alone(net)
     wait_until(host.is_healthy)
     limits = resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE)
-    # The daemon may close its reserve descriptor, so that must be beyond the limit too.
-    reserve = next(fd for fd in range(3, 64)
-                   if os.path.realpath(f"/proc/{host.process.pid}/fd/{fd}") == os.devnull)
-    resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (reserve, limits[1]))
+    # Descriptor 7 is a reserve that the daemon may close, so it must be beyond the limit too.
+    resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (7, limits[1]))
     with ThreadPoolExecutor() as pool:
         before, health = host.cpu_ticks(), pool.submit(host.call, "GET", "/status")
         holds(lambda: not health.done() and host.cpu_ticks() - before < 15, 0.5)
