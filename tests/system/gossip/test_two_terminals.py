@@ -15,6 +15,7 @@ import pytest
 import client
 import hosts
 from net import PEER, SEED, SLOW, free_port, wait_until
+from timers import DIALED
 from value_host import ValueHost
 
 T = 20 * SLOW
@@ -145,7 +146,9 @@ def test_a_frozen_neighbor_is_announced(net, terminal):
 def test_the_default_log_shows_each_message_of_the_original_design(net):
     net.start_seeds(1)
     early = ValueHost(net)
+    early.configure(DIALED)
     early.up()
+    early.process.wait_log(" registered ")
     early.succeeds("--to", str(early.port), "send", "before the other peer")
     late = net.peer(wait=True, settings={"liveness.interval": "300ms"})
     for line in ("out Register", "in  Peer List", "out Peer Request", "in  Peer Reply",
