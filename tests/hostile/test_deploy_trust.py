@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 
 import pytest
-from deploy_operator import children
 from deploy_solo import Release, Solo, entry, folder, public, snapshot
 from machine_helpers import NOBODY, needs_root
 from net import SLOW, Net, wait_until
+from procfs import children, descriptors
 
 pytestmark = pytest.mark.slow
 ONE, TWO, TOP = entry("f", ".", "1"), entry("f", ".", "2"), entry("d", ".")
@@ -285,7 +285,7 @@ def test_courier_and_messenger_keep_nothing_of_root(open_net):
         assert os.getsid(pid) == pid and process_status(pid, "NoNewPrivs") == ["1"]
         for field in "Uid", "Gid", "Groups":
             assert set(process_status(pid, field)) == {str(NOBODY)}
-        assert str(solo.key) not in map(os.path.realpath, Path(f"/proc/{pid}/fd").iterdir())
+        assert str(solo.key) not in descriptors(pid).values()
     solo.first.agent.kill()
     wait_until(lambda: not any(os.path.exists(f"/proc/{pid}/exe") for pid in unprivileged),
                what="they end too")

@@ -14,12 +14,12 @@ import sys
 import threading
 import time
 from collections import Counter
-from deploy_operator import children
 from pathlib import Path
 
 import hosts
+import procfs
 import pytest
-from agent_fleet import Fleet, cpu_seconds, family, namespaces, proc_file, seconds_until
+from agent_fleet import Fleet, cpu_seconds, namespaces, seconds_until
 from bad_days_fleet import NAMES, SEEDS
 from local_host import KEY
 from net import BIN, SLOW, wait_until
@@ -297,8 +297,8 @@ def use_names(machine, seeds):
 @contextlib.contextmanager
 def only_polling(machine):
     """Stops the daemon, and freezes the agent's clients, which would join in its place."""
-    _, courier, responder = children(machine.agent.pid)
-    clients = [courier, *children(responder)]
+    _, courier, responder = procfs.children(machine.agent.pid)
+    clients = [courier, *procfs.children(responder)]
     for client in clients:
         os.kill(client, signal.SIGSTOP)
     try:
@@ -353,8 +353,8 @@ def test_polling_costs_at_most_3_megabytes_a_day(net, report):
 
 
 def private_kib(process):
-    return sum(int(size) for pid in family(process.pid) for size in re.findall(
-        r"Pss_Anon: +(\d+)", proc_file(pid, "smaps_rollup")))
+    return sum(int(size) for pid in procfs.family(process.pid) for size in re.findall(
+        r"Pss_Anon: +(\d+)", procfs.read(pid, "smaps_rollup")))
 
 
 @only("0.6.0")

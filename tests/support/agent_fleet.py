@@ -7,13 +7,12 @@ import ctypes.util
 import os
 import subprocess
 import time
-from pathlib import Path
 
 import hosts
+import procfs
 import pytest
 from bad_days_fleet import NAMES, SEEDS, Machine
 from deploy_fleet import DEPLOY, Outcome
-from deploy_operator import family
 from local_host import KEY, LocalHost
 from net import BIN, PEER, SLOW, wait_until
 
@@ -132,14 +131,8 @@ def seconds_until(condition, what, limit=120):
     return time.monotonic() - began
 
 
-def proc_file(pid, name):
-    try:
-        return Path(f"/proc/{pid}/{name}").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return ""
-
-
 def cpu_seconds(process):
     """Includes its children, also those that have ended."""
-    stats = [proc_file(pid, "stat").rpartition(")")[2].split() for pid in family(process.pid)]
+    stats = [procfs.read(pid, "stat").rpartition(")")[2].split()
+             for pid in procfs.family(process.pid)]
     return sum(int(ticks) for stat in stats for ticks in stat[11:15]) / os.sysconf("SC_CLK_TCK")

@@ -4,29 +4,16 @@ import contextlib
 import os
 import signal
 import subprocess
-from pathlib import Path
 
 from deploy_fleet import Fleet, Outcome
 from net import SLOW, wait_until
+from procfs import children
 
 
 def finish(process):
     """Waits for a command, and returns its Outcome."""
     status = process.wait(90)
     return Outcome(subprocess.CompletedProcess([], status, process.out(), process.err().encode()))
-
-
-def children(pid):
-    found = []
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        for task in os.listdir(f"/proc/{pid}/task"):
-            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                found += Path(f"/proc/{pid}/task/{task}/children").read_text().split()
-    return list(map(int, found))
-
-
-def family(pid):
-    return [pid, *(member for child in children(pid) for member in family(child))]
 
 
 def signal_family(pid, number):

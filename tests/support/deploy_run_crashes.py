@@ -7,10 +7,10 @@ import shutil
 import time
 
 from deploy_fleet import Fleet
-from deploy_operator import family, finish
-from exclusion_crashes import has_ended
+from deploy_operator import finish
 from fixtures import preloaded
 from net import SLOW, wait_until
+from procfs import family, has_ended
 
 # The machine and the role in step_shim.c. The operator works on a, so that daemon serves both
 # the command and an agent.

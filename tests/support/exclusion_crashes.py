@@ -7,10 +7,11 @@ import shutil
 import signal
 from pathlib import Path
 
-from deploy_operator import family, finish
+from deploy_operator import finish
 from exclusion import Site
 from fixtures import preloaded
 from net import wait_until
+from procfs import family, has_ended
 
 # The machine and the process that have the fault. In "enrollment", the agent creates its key.
 STORIES = {"command": ("alpha", "command"), "seed": ("alpha", "keeper"),
@@ -19,13 +20,6 @@ STORIES = {"command": ("alpha", "command"), "seed": ("alpha", "keeper"),
 # The values of CRASH_FAULT. A frozen process keeps its lock, so nobody tidies up for it.
 FAULTS = {"none": "none", "kill": "kill", "power": "stop", "error": "error"}
 RENAME = "retire"  # its name in the trace
-
-
-def has_ended(pid):
-    try:
-        return "State:\tZ" in Path(f"/proc/{pid}/status").read_text()
-    except OSError:
-        return True
 
 
 def cut_power(processes):

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 from subprocess import PIPE
 
+import procfs
 from journal_host import pair
 from local_host import KEY, LONG_WAIT
 from net import BIN, SLOW, wait_until
@@ -21,11 +22,7 @@ def start_program(host, name, *arguments, library=BIN / "lib", **how):
 
 def wait_idle(process):
     def is_idle():
-        tasks = Path(f"/proc/{process.pid}/task").glob("*/status")
-        try:
-            return all("State:\tS" in task.read_text() for task in tasks)
-        except OSError:  # a thread has ended
-            return False
+        return all("State:\tS" in text for text in procfs.threads(process.pid, "status").values())
     wait_until(is_idle, what=f"{process.name} is idle")
 
 

@@ -28,6 +28,7 @@ import time
 from pathlib import Path
 
 import client
+import procfs
 
 SLOW = float(os.environ.get("SEEDPEER_SLOW", "1"))
 BIN = Path(os.environ.get("SEEDPEER_BIN", "bin")).resolve()
@@ -264,10 +265,8 @@ class Process:
 
     def frozen(self):
         """After SIGSTOP the other threads run on until the one that got it is scheduled."""
-        with contextlib.suppress(OSError):
-            return all(re.search(r"State:\t[TZ]", task.read_text())
-                       for task in Path(f"/proc/{self.pid}/task").glob("*/status"))
-        return False
+        return all(re.search(r"State:\t[TZ]", text)
+                   for text in procfs.threads(self.pid, "status").values())
 
     def kill(self):
         """SIGKILL, as a crash; reaped at once."""
@@ -285,8 +284,7 @@ class Process:
             status = Path(f"/proc/{self.pid}/status").read_text()
             pending = int(re.search(r"^ShdPnd:\s*(\w+)", status, re.M).group(1), 16)
             return bool(pending >> (signal.SIGSTOP - 1) & 1) or any(
-                "State:\tT" in task.read_text()
-                for task in Path(f"/proc/{self.pid}/task").glob("*/status"))
+                "State:\tT" in text for text in procfs.threads(self.pid, "status").values())
         return False
 
     def can_stop(self):

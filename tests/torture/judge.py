@@ -10,13 +10,12 @@ was done to the network excuses its loss, for its holder was never gone. Owed to
 "Twice" is looked for in every peer, also in those that were killed (world._on_line).
 """
 
-import glob
-import os
 import time
 from collections import Counter
 
 import client
 import net
+import procfs
 
 LINK_THREADS = 1  # its reader
 
@@ -138,8 +137,8 @@ class Judge:
         for p in self.world.peers():
             s = p.process.status()
             # A journal opens its block file at the first large batch, and keeps it.
-            blocks = sum(os.path.realpath(fd).endswith("-blocks")
-                         for fd in glob.glob(f"/proc/{p.process.pid}/fd/*"))
+            blocks = sum(target.endswith("-blocks")
+                         for target in procfs.descriptors(p.process.pid).values())
             mine = (s["threads"] - LINK_THREADS * s["neighbors"],
                     s["fds"] - s["neighbors"] - blocks)
             key = "publishing peer" if p.place.sends else "peer", p.name

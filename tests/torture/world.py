@@ -18,8 +18,8 @@ import threading
 import time
 import traceback
 from collections import Counter
-from pathlib import Path
 
+import procfs
 from net import PEER, REPORT, SEED, Patience, Process
 
 PENDING_MAX = 1 << 18  # bytes that wait for a peer that does not read its stdin
@@ -333,8 +333,5 @@ def said_stop(process):
 
 def waits(pid):
     """Where each thread of a process hangs."""
-    out = []
-    for task in Path(f"/proc/{pid}/task").glob("*"):
-        with contextlib.suppress(OSError):
-            out.append(f"{(task / 'comm').read_text().strip()}: {(task / 'wchan').read_text()}")
-    return ", ".join(out)
+    return ", ".join(f"{name.strip()}: {procfs.read(pid, f'task/{tid}/wchan')}"
+                     for tid, name in procfs.threads(pid, "comm").items())

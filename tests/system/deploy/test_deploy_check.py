@@ -8,10 +8,11 @@ import time
 
 import pytest
 from deploy_fleet import SHORT_WAIT, Fleet, Outcome
-from deploy_operator import family, finish, signal_family
+from deploy_operator import finish, signal_family
 from deploy_solo import Release, Solo, public
 from lanes import turn  # noqa: F401
 from net import wait_until
+from procfs import family
 
 pytestmark = pytest.mark.slow
 

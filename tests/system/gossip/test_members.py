@@ -14,6 +14,7 @@ import client
 import pytest
 from members import changes, command, follow, listed
 from net import PEER, free_port, wait_until
+from procfs import thread_names
 
 WEB = {"peer.name": "büro-1", "peer.tags": "role=web,zone=b"}
 
@@ -88,11 +89,7 @@ def test_hooks_follow_a_reload_and_cost_nothing_without(net):
     daemon = net.peer(wait=True)
 
     def threads():
-        try:
-            return [p.read_text() for p in Path(f"/proc/{daemon.pid}/task").glob("*/comm")
-                    ].count("members\n")
-        except OSError:  # one of them has just ended
-            return None
+        return thread_names(daemon.pid).count("members")
 
     def reload(text, sources):
         net.config.write_text(text)

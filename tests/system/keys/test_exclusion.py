@@ -5,13 +5,13 @@ import re
 import shutil
 import signal
 import time
-from pathlib import Path
 
 import pytest
 from deploy_fleet import DEPLOY, SHORT_WAIT
 from exclusion import Site, assert_refusal, new_network_key, next_second
 from machine_helpers import NOBODY
 from net import holds, ms, wait_until
+from procfs import thread_names
 
 
 @pytest.mark.sanitize
@@ -246,8 +246,7 @@ def test_the_agent_does_not_make_its_daemon_count_the_machines(net):
     wait_until(lambda: host.get("seedpeer.deploy.machine.alpha"), 30, "the agent reports")
 
     def counts():
-        threads = Path(f"/proc/{host.process.pid}/task").glob("*/comm")
-        return "absence" in net.run("cat", *map(str, threads)).stdout.decode().split()
+        return "absence" in thread_names(host.process.pid)
     assert not counts()
     assert host.status() and wait_until(counts)
 

@@ -8,10 +8,10 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from deploy_operator import family
 from exclusion import Site
 from machine_helpers import AS_NOBODY, NOBODY, needs_root
 from net import BIN, wait_until
+from procfs import family
 
 pytestmark = [pytest.mark.slow, needs_root]
 AS_STRANGER = ["setpriv", "--reuid=12345", "--regid=12345", "--clear-groups"]

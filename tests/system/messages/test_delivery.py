@@ -3,8 +3,7 @@
 import signal
 import sys
 import time
-from contextlib import closing, suppress
-from pathlib import Path
+from contextlib import closing
 from subprocess import PIPE
 
 import client
@@ -13,6 +12,7 @@ from consumers import NO_CLIENTS, Consumer
 from fixtures import preloaded
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
 from net import BIN, PEER, SLOW, free_port, holds, ms, wait_until
+from procfs import descriptors
 from timers import become_history
 
 SINCE_LAST = ("--since-last", "--set", "peer.state_dir=checkpoint")
@@ -67,9 +67,7 @@ def resume_reader(reader, daemon, late):
 
 
 def has_socket(process):
-    with suppress(FileNotFoundError):  # a descriptor was closed meanwhile
-        return any(fd.is_socket() for fd in Path(f"/proc/{process.pid}/fd").iterdir())
-    return False
+    return any(target.startswith("socket:") for target in descriptors(process.pid).values())
 
 
 def seqs(events):

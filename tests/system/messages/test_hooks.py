@@ -11,6 +11,7 @@ from pathlib import Path
 import client
 import pytest
 from net import PEER, SLOW, ms, wait_until
+from procfs import children, has_ended
 from timers import SlowClock
 
 T = 20 * SLOW  # for one answer
@@ -45,24 +46,6 @@ def speak(net, peer):
     fake = net.fake()
     link = fake.link(peer.address, T)
     return lambda text: link.send_bytes(client.frame(fake.next_message(text)))
-
-
-def alive(pid):
-    """Running; neither gone nor a zombie."""
-    try:
-        return not re.search(r"^State:\sZ", Path(f"/proc/{pid}/status").read_text(), re.M)
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-
-
-def children(process):
-    """Zombies, too."""
-    found = []
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError):
-            if int(stat.read_text().rpartition(")")[2].split()[1]) == process.pid:
-                found.append(stat.parent.name)
-    return found
 
 
 @pytest.mark.sanitize
@@ -153,7 +136,7 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
         " until [ -s stays ]; do sleep 0.01; done")
     logs(r"hook message left processes behind .* process group were killed")
     stays = (net.directory / "stays").read_text().strip()
-    assert alive(stays)
+    assert not has_ended(stays)
     os.kill(int(stays), 9)
     say(f"'{PEER}' -c {net.config} --check && echo a peer could start here")
     logs(r"hook message: a peer could start here")
@@ -162,8 +145,8 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     logs(r"hook message printed \d+ bytes more")
     logs(r"hook message took longer than \[hooks\] timeout")
     assert len(re.findall("hook message: for ever", peer.synced_log())) <= 100
-    wait_until(lambda: not alive((net.directory / "forked").read_text().strip()))
-    wait_until(lambda: not children(peer))
+    wait_until(lambda: has_ended((net.directory / "forked").read_text().strip()))
+    wait_until(lambda: not children(peer.pid))
     counts = itemgetter("hooks_run", "hooks_failed", "hooks_dropped")
     wait_until(lambda: counts(peer.status()) == (6, 4, 0), what="6 hooks ran and 4 failed")
 
@@ -212,7 +195,7 @@ def test_a_peer_that_stops_lets_hooks_finish_and_leaves_none_behind(net):
     assert peer.wait() == 0
     assert done.read_text().split() == ["running", "waiting"]
     for pid in (net.directory / "pids").read_text().split():
-        wait_until(lambda pid=pid: not alive(pid))
+        wait_until(lambda pid=pid: has_ended(pid))
     assert peer.log_has(r"hook message was ended, this peer stops")
 
 

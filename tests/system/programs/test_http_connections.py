@@ -2,10 +2,10 @@
 
 import contextlib
 import http.client
-import os
 import socket
 from pathlib import Path
 
+import procfs
 import pytest
 from api_host import AUTH, MESSAGES, TOKEN, ApiHost, Stream, alone
 from net import SLOW, holds, wait_until
@@ -111,14 +111,9 @@ def server_socket(api, sock):
     ports = [f"{address[1]:04X}" for address in (sock.getpeername(), sock.getsockname())]
     rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
     inode = next(row[9] for row in rows if [end[-4:] for end in row[1:3]] == ports)
-    link = next(fd for fd in Path(f"/proc/{api.process.pid}/fd").iterdir()
-                if target(fd) == f"socket:[{inode}]")
-    return lambda: target(link) == f"socket:[{inode}]"
-
-
-def target(link):
-    with contextlib.suppress(FileNotFoundError):
-        return os.readlink(link)
+    pid, name = api.process.pid, f"socket:[{inode}]"
+    fd = next(fd for fd, target in procfs.descriptors(pid).items() if target == name)
+    return lambda: procfs.link(pid, f"fd/{fd}") == name
 
 
 @pytest.mark.sanitize

@@ -1,6 +1,5 @@
 """libseedpeer from C: the programs of tests/library, which `make library-tests` builds."""
 
-import contextlib
 import re
 import socket
 import subprocess
@@ -9,6 +8,7 @@ from pathlib import Path
 import pytest
 from build_helpers import program
 from net import BIN, SLOW, free_port, wait_until
+from procfs import thread_names
 
 SHARED = BIN / "lib/libseedpeer.so.0"
 EXPORTED = {f"seedpeer_{name}" for name in "ask error fd flush free load log new receive release "
@@ -169,9 +169,5 @@ def test_a_member_with_8_neighbors_adds_12_threads_and_a_client_one(net, seed):
 def test_a_name_server_that_does_not_answer_does_not_hold_up_the_end(net, names):
     net.set_up(1)
     p = pump(net, "receive", 0, "seeds.node1", "slow.test:1", env=names)
-
-    def looks_up():
-        with contextlib.suppress(OSError):
-            return "look-up\n" in map(Path.read_text, Path(f"/proc/{p.pid}/task").glob("*/comm"))
-    wait_until(looks_up)
+    wait_until(lambda: "look-up" in thread_names(p.pid))
     finish(p)

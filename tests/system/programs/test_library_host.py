@@ -8,6 +8,7 @@ import textwrap
 
 import pytest
 
+from build_helpers import ROOT
 from net import BIN, PEER, SLOW, free_port, wait_until
 
 pytestmark = pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized library")
@@ -30,14 +31,15 @@ def start_daemon(net, **settings):
 
 def test_a_child_inherits_neither_sockets_nor_locks(net, seed):
     python(net, f"""
+        from procfs import descriptors
         def held():
-            paths = (os.path.realpath(f"/proc/self/fd/{{fd}}") for fd in range(3, 99))
+            paths = (path for fd, path in descriptors("self").items() if fd > 2)
             return [path for path in paths if "socket:" in path or path.endswith("/state")]
         p = Peer({{"peer.listen": "127.0.0.1:{free_port('127.0.0.1')}", "peer.state_dir": "state"}})
         if os.fork() == 0:
             os._exit(len(held()))
         assert os.wait()[1] == 0 and len(held()) >= 2
-    """)
+    """, PYTHONPATH=f"{BIN}/lib:{ROOT}/tests/support")
 
 
 def test_a_client_finds_its_daemon_after_chdir(net, seed):

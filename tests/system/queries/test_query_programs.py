@@ -1,6 +1,5 @@
 """The programs of queries: their children, their end, their output and their environment."""
 
-import contextlib
 import os
 import re
 import shutil
@@ -14,6 +13,7 @@ from journal_host import JournalHost
 from local_host import KEY
 from machine_helpers import AS_NOBODY, NOBODY, needs_root, rows
 from net import PEER, holds, ms, wait_until
+from procfs import has_ended
 from value_host import single
 
 
@@ -53,12 +53,6 @@ def started(directory):
     pid = int(wait_until(lambda: path.exists() and path.read_text(), 20, "the program starts"))
     path.unlink()
     return pid
-
-
-def is_running(pid):
-    with contextlib.suppress(OSError):
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    return False
 
 
 @pytest.mark.sanitize
@@ -125,7 +119,7 @@ def test_a_cancelled_program_ends_with_its_children(serve):
     asker = host.pipeline("--query", "Deploy", "--wait", "100")
     pid = started(host.directory)
     asker.kill()
-    wait_until(lambda: not is_running(pid))
+    wait_until(lambda: has_ended(pid))
     assert not (host.directory / "ended").exists()
 
 
@@ -140,7 +134,7 @@ def test_no_cancel_survives_a_hang_up_and_the_deadline(serve):
     assert (done.returncode, rows(done)[0]["result"]) == (1, "timeout")
     assert b"1 may still be running" in done.stderr
     pids.append(started(host.directory))
-    holds(lambda: all(map(is_running, pids)), 0.5)
+    holds(lambda: not any(map(has_ended, pids)), 0.5)
     (host.directory / "gate").unlink()
     wait_until(lambda: host.process.log_text().count("Deploy: ok") == 2)
     assert result(host, "--no-cancel")["result"] == "ok"
@@ -156,7 +150,7 @@ def test_a_program_does_not_outlive_the_daemon(serve, options, number):
     host.pipeline("--query", "Deploy", "--wait", "100", *options, expect=None)
     pid = started(host.directory)
     host.process.kill() if number == signal.SIGKILL else host.down()
-    wait_until(lambda: not is_running(pid))
+    wait_until(lambda: has_ended(pid))
 
 
 @pytest.mark.sanitize
@@ -249,7 +243,7 @@ def test_root_cancels_through_the_service_and_asks_without_it(net, service_home)
     asker = net.start([*root, "--query", "q", "--wait", "100"], "root")
     pid = started(home)
     asker.kill()
-    wait_until(lambda: not is_running(pid))
+    wait_until(lambda: has_ended(pid))
     assert daemon.ends() == 0
     wait_until(lambda: net.known() == {other.listen})
     done = net.run(*root, "--query", "ping", "--json")

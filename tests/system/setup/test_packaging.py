@@ -1,7 +1,6 @@
 """At home on a server: what `make install`, `make deb` and `make dist` give, and what
 systemd sees of a daemon. The programs are run from where they were installed."""
 
-import contextlib
 import json
 import os
 import re
@@ -15,6 +14,7 @@ import time
 from pathlib import Path
 
 import net as daemons
+import procfs
 import pytest
 from build_helpers import ROOT, debian_packages, make, once
 from examples import Example
@@ -321,17 +321,6 @@ def test_the_journal_is_told_how_grave_it_is(net):
 # --- containers --------------------------------------------------------------
 
 
-def children(pid):
-    """The state of each child, by its pid."""
-    out = {}
-    for path in Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError):
-            state, parent = path.read_text().rpartition(")")[2].split()[:2]
-            if int(parent) == pid:
-                out[int(path.parent.name)] = state
-    return out
-
-
 def first_process(net, *argv, before="", **how):
     """Starts a program as process 1 of a process table of its own, which a shell was before;
     returns what started that, and its pid out here."""
@@ -343,8 +332,8 @@ def first_process(net, *argv, before="", **how):
                       "first", **how)
 
     def inner():
-        for pid in children(outer.pid):
-            if os.readlink(f"/proc/{pid}/exe") == os.path.realpath(argv[0]):
+        for pid in procfs.children(outer.pid):
+            if procfs.link(pid, "exe") == os.path.realpath(argv[0]):
                 return pid
         return None
     return outer, wait_until(inner, 10, "the first process")
@@ -369,7 +358,7 @@ def test_the_first_process_of_a_container_leaves_no_zombies(net, program):
     else:
         outer.address = net.seeds[0]
         net.wait_answer(outer)  # until it has started, the kernel drops the signal
-    wait_until(lambda: not children(pid), 10, "all of them ended")
+    wait_until(lambda: not procfs.children(pid), 10, "all of them ended")
     os.kill(pid, signal.SIGTERM)
     assert outer.wait() == 0
 

@@ -4,9 +4,9 @@ import base64
 import contextlib
 import json
 import re
-from pathlib import Path
 from statistics import median
 
+import procfs
 from value_host import Session, single
 
 
@@ -19,13 +19,12 @@ def expect(session, key):
 
 
 def sleeps(host):
-    """Returns how often each thread has gone to sleep, by its name and path."""
+    """Returns how often each thread has gone to sleep, by its name and ID."""
     counts = {}
-    for path in Path(f"/proc/{host.process.pid}/task").glob("*/status"):
-        with contextlib.suppress(OSError):
-            name, count = re.search(r"(?s)Name:\s*(\S+).*\nvoluntary_ctxt_switches:\s*(\d+)",
-                                    path.read_text()).groups()
-            counts[name, path] = int(count)
+    for tid, status in procfs.threads(host.process.pid, "status").items():
+        name, count = re.search(r"(?s)Name:\s*(\S+).*\nvoluntary_ctxt_switches:\s*(\d+)",
+                                status).groups()
+        counts[name, tid] = int(count)
     return counts
 
 

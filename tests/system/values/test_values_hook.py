@@ -3,10 +3,10 @@
 import contextlib
 import os
 import signal
-from pathlib import Path
 
 import pytest
 from net import passed, wait_until
+from procfs import has_ended
 from value_host import WITH_HOOK, ValueHost, single
 
 
@@ -88,10 +88,6 @@ def test_a_restart_repeats_only_an_interrupted_run(net, end):
 
 @pytest.mark.slow
 def test_a_run_that_a_kill_left_behind_does_not_overtake_a_newer_one(net):
-    def has_ended():
-        with contextlib.suppress(OSError):
-            return ") Z " in Path(f"/proc/{orphan}/stat").read_text()
-        return True
     host = single(net, **WITH_HOOK)
     with host.slow_run("a") as orphan:
         host.put({"a": "newer"})
@@ -99,7 +95,7 @@ def test_a_run_that_a_kill_left_behind_does_not_overtake_a_newer_one(net):
         host.up()
         gave_up = passed(1)  # the daemon may wait for the old run
         wait_until(lambda: host.runs() or gave_up())
-    wait_until(lambda: has_ended() and "a newer" in host.runs(), 30)
+    wait_until(lambda: has_ended(orphan) and "a newer" in host.runs(), 30)
     assert host.runs()[-1] == "a newer"
 
 

@@ -17,6 +17,7 @@ import pytest
 from local_host import KEY
 from machine_helpers import AS_NOBODY, machine, needs_root
 from net import BIN, PEER, SLOW, wait_until
+from procfs import descriptors
 from value_host import Session, ValueHost, base64_of, record, short_path, single
 
 READABLE = {"control__readable_keys": "flags.> app.*"}
@@ -393,7 +394,7 @@ def test_the_library_of_a_reader_waits_for_a_killed_daemon(service):
     service.process.kill()
     program.say("\n")
     wait_until(lambda: not program.running() or any(
-        "eventfd" in os.path.realpath(fd) for fd in Path(f"/proc/{program.pid}/fd").iterdir()))
+        "eventfd" in target for target in descriptors(program.pid).values()))
     service.up()
     wait_until(lambda: not program.running() or b"on" in program.lines(), 30)
     service.put({"flags.dark": "off"})

@@ -1,0 +1,28 @@
+"""Many tests wait until procfs.py finds nothing, so it must find what exists."""
+
+import os
+import subprocess
+
+import procfs
+from net import wait_until
+
+
+def test_a_process_is_seen_until_it_is_reaped():
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child:
+        wait_until(lambda: procfs.thread_names(child.pid) == ["cat"])
+        assert procfs.descriptors(child.pid)[0].startswith("pipe:")
+        assert not procfs.has_ended(child.pid)
+        child.kill()
+        wait_until(lambda: procfs.has_ended(child.pid))
+        assert child.pid in procfs.family(os.getpid())
+    assert child.pid not in procfs.family(os.getpid())
+
+
+def test_a_process_may_be_reaped_during_a_path_lookup():
+    """An open directory stands for the part of the path that was already resolved."""
+    with subprocess.Popen(["true"]) as child:
+        directory = os.open(f"/proc/{child.pid}", os.O_RDONLY)
+    for pid in f"self/fd/{directory}", child.pid:
+        assert procfs.has_ended(pid) and procfs.link(pid, "exe") == ""
+        assert procfs.children(pid) == [] and procfs.descriptors(pid) == {}
+    os.close(directory)
