@@ -12,6 +12,7 @@
  *                   reads of that file fail from that offset on
  *   disk.slow       each sync first waits as many milliseconds as its size
  *   disk.stall      writes and syncs wait until it is removed
+ *   disk.trigger    becomes disk.slow when the text TRIGGER is written
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
  *                   last sync of FILE, so that a test can put them back
  *   disk.trace      receives FILE.undo, the offset and length of each write
@@ -49,6 +50,7 @@
 #include <unistd.h>
 
 #define SUFFIX ".undo"
+#define TRIGGER "slow-disk"
 
 struct undo_record {
 	int64_t file_size, offset, length;
@@ -269,8 +271,12 @@ ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 		return pwritev2(fd, iovec, count, offset, 0);
 	if (disk_fails() || call_fails("disk.write"))
 		return -1;
-	for (int i = 0; i < count; i++)
+	for (int i = 0; i < count; i++) {
 		n += iovec[i].iov_len;
+		if (memmem(iovec[i].iov_base, iovec[i].iov_len, TRIGGER,
+			   strlen(TRIGGER)) != NULL)
+			(void)rename("disk.trigger", "disk.slow");
+	}
 	trace_write(path, n, offset);
 	pthread_mutex_lock(&undo_lock);
 	if (access("disk.volatile", F_OK) == 0)

@@ -33,13 +33,21 @@ def test_a_repeated_write_never_replaces_a_later_one(net):
     assert [row["version"] for row in host.rows("never.arrived")] == [sent]
 
 
+def kill_during_write(host, other, *command):
+    """Kills the daemon between the commit of a value and its sync, and returns the writer.
+    The disk is fast until then, because a checkpoint or the commit itself may sync too."""
+    with host.disk("trigger", 600000):
+        writer = host.pipeline(*command, "a", "slow-disk", expect=69)
+        other.wait_values({"a": "slow-disk"})
+        host.process.kill()
+    (host.directory / "disk.slow").unlink()
+    return writer
+
+
 @slow
 def test_a_client_repeats_a_write_across_a_restart_without_undoing_a_later_one(net):
     host, other = pair(net, faulty_disk=True, store__sync="always")
-    with host.disk("slow", 60000):
-        writer = host.pipeline("--put", "a", "first", "--wait", str(60 * SLOW), expect=None)
-        other.wait_values({"a": "first"})
-        host.process.kill()
+    writer = kill_during_write(host, other, "--wait", str(60 * SLOW), "--put")
     other.put({"a": "later"})
     writer.send_signal(signal.SIGSTOP)
     host.up().wait_values({"a": "later"})
@@ -51,10 +59,7 @@ def test_a_client_repeats_a_write_across_a_restart_without_undoing_a_later_one(n
 @slow
 def test_a_prompt_command_whose_answer_is_lost_is_unconfirmed(net):
     host, other = pair(net, faulty_disk=True, store__sync="always")
-    with host.disk("slow", 60000):
-        writer = host.pipeline("--to", str(host.port), "put", "a", "1", expect=69)
-        other.wait_values({"a": "1"})
-        host.process.kill()
+    writer = kill_during_write(host, other, "--to", str(host.port), "put")
     assert writer.wait() == 69 and "unconfirmed" in writer.err()
 
 
