@@ -118,7 +118,8 @@ def test_a_copy_of_the_agent_restores_a_broken_successor_after_the_reboot(net):
     fleet = Solo(net, control__directory=net.directory / "a/run")
     host, etc, state = fleet.first, fleet.work / "etc", fleet.first.directory / "agent"
     host.stop_agent()
-    shutil.copytree(host.directory, etc / "seedpeer", ignore=shutil.ignore_patterns("run", "agent"))
+    shutil.copytree(host.directory, etc / "seedpeer",
+                    ignore=shutil.ignore_patterns("run", "agent", "state"))
     (fleet.work / "overlay").mkdir()
     layers = f"lowerdir=/etc,upperdir={etc},workdir={fleet.work}/overlay"
     systemd = Systemd(fleet.work, f"mount -t overlay etc /etc -o {layers}")

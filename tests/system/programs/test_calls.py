@@ -212,7 +212,7 @@ def test_any_web_server_can_answer(net, seedpeer, sockets, monkeypatch):
 
 
 @pytest.mark.root
-def test_the_rights_of_other_users(net, seedpeer, sockets, monkeypatch):
+def test_the_rights_of_other_users(sockets, net, seedpeer, monkeypatch):
     def ask_as(user):
         code = ("import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); "
                 "s.sendall(sys.argv[2].encode()); print(s.recv(999).decode())")

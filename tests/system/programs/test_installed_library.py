@@ -89,7 +89,7 @@ def test_the_examples_work_from_the_debian_packages(net, seed, stage):
 
 
 @pytest.mark.root
-def test_the_group_of_the_service_publishes_without_the_key(net, stage, tmp_path):
+def test_the_group_of_the_service_publishes_without_the_key(stage, net, tmp_path):
     """The daemon runs with the installed configuration, and the modes of its unit."""
     make(tmp_path, "install", DESTDIR=stage, PREFIX="/usr")
     unit = dict(re.findall(r"^(\w+)=(.*)", (ROOT / "packaging/systemd/peer@.service").read_text(),

@@ -225,6 +225,7 @@ def user_without_the_key(net):
             config = shutil.copy(host.directory / "config.ini", home)
             return net.run(*AS_NOBODY, program, "-c", config, *options, **how)
         yield run
+        assert not net.close()  # a daemon would recreate its sockets during the removal
 
 
 @needs_root

@@ -154,6 +154,7 @@ def test_the_daemon_relays_for_its_group(net, who):
         expected = (0, 2) if who == "group" else (1, 0)
         assert (done.returncode, done.stdout.count(b"ok  hi\n")) == expected
         assert (b"queries = group" in done.stderr) == (who == "user")
+        assert not net.close()  # a daemon would recreate its sockets during the removal
 
 
 def test_bad_options_and_settings(net):
