@@ -2,11 +2,10 @@
 
 import contextlib
 import os
-import signal
 import subprocess
 
 from deploy_fleet import Fleet, Outcome
-from net import SLOW, wait_until
+from net import SLOW, freeze, wait_until
 from procfs import children
 
 
@@ -19,7 +18,7 @@ def finish(process):
 def signal_family(pid, number):
     """Signals a process and its descendants. Each is stopped first, so that it starts no more."""
     with contextlib.suppress(ProcessLookupError):
-        os.kill(pid, signal.SIGSTOP)
+        freeze(pid)
         for child in children(pid):
             signal_family(child, number)
         os.kill(pid, number)

@@ -105,6 +105,7 @@ class Rehearsal:
 
     def start_agent(self, host):
         host.start_agent(env=self.env(host, "root"), expect=None)
+        wait_until(lambda: len(family(host.agent.pid)) >= 5, what="the agent's children start")
         host.helpers = family(host.agent.pid)[1:5]  # keeper, courier, responder and messenger
 
     def begin_installation(self):

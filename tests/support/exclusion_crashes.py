@@ -7,7 +7,7 @@ import shutil
 import signal
 from pathlib import Path
 
-from deploy_operator import finish
+from deploy_operator import finish, signal_family
 from exclusion import Site
 from fixtures import preloaded
 from net import wait_until
@@ -25,11 +25,12 @@ RENAME = "retire"  # its name in the trace
 def cut_power(processes):
     """Kills the processes and their descendants, without letting one react to another's end."""
     processes = [process for process in processes if process and process.running()]
+    for process in processes:
+        signal_family(process.pid, signal.SIGSTOP)
     pids = [pid for process in processes for pid in family(process.pid)]
-    for number in signal.SIGSTOP, signal.SIGKILL:
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, number)
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
     for process in processes:
         process.kill()
     wait_until(lambda: all(map(has_ended, pids)))

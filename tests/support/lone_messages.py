@@ -21,9 +21,7 @@ def start_program(host, name, *arguments, library=BIN / "lib", **how):
 
 
 def wait_idle(process):
-    def is_idle():
-        return all("State:\tS" in text for text in procfs.threads(process.pid, "status").values())
-    wait_until(is_idle, what=f"{process.name} is idle")
+    wait_until(lambda: procfs.states(process.pid) <= {"S"}, what=f"{process.name} is idle")
 
 
 class Publisher:

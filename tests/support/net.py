@@ -107,6 +107,16 @@ def ms(milliseconds):
     return f"{int(milliseconds * SLOW)}ms"
 
 
+def freeze(pid):
+    """Stops a process, and waits until none of its threads runs."""
+    with contextlib.suppress(ProcessLookupError):
+        wait_until(lambda: os.kill(pid, signal.SIGSTOP) or procfs.states(pid) <= set("TZX"),
+                   what=f"process {pid} has stopped")
+        # A tool that pauses processes may be about to resume this one. A second
+        # SIGSTOP stays pending, which tells it not to.
+        os.kill(pid, signal.SIGSTOP)
+
+
 def has_ipv6():
     try:
         with socket.socket(socket.AF_INET6) as s:
@@ -257,16 +267,7 @@ class Process:
         if self.popen.poll() is None:
             os.kill(self.pid, number)
             if number == signal.SIGSTOP:
-                # A tool that pauses processes may be about to resume this one. A second
-                # SIGSTOP stays pending, which tells it not to.
-                wait_until(lambda: self.popen.send_signal(number) or self.frozen(),
-                           what=f"{self.name} has stopped")
-                self.popen.send_signal(number)
-
-    def frozen(self):
-        """After SIGSTOP the other threads run on until the one that got it is scheduled."""
-        return all(re.search(r"State:\t[TZ]", text)
-                   for text in procfs.threads(self.pid, "status").values())
+                freeze(self.pid)
 
     def kill(self):
         """SIGKILL, as a crash; reaped at once."""
@@ -283,8 +284,7 @@ class Process:
         with contextlib.suppress(OSError):
             status = Path(f"/proc/{self.pid}/status").read_text()
             pending = int(re.search(r"^ShdPnd:\s*(\w+)", status, re.M).group(1), 16)
-            return bool(pending >> (signal.SIGSTOP - 1) & 1) or any(
-                "State:\tT" in text for text in procfs.threads(self.pid, "status").values())
+            return bool(pending >> (signal.SIGSTOP - 1) & 1) or "T" in procfs.states(self.pid)
         return False
 
     def can_stop(self):

@@ -44,9 +44,14 @@ def descriptors(pid):
     return {fd: target for fd in entries(pid, "fd") if (target := link(pid, f"fd/{fd}"))}
 
 
+def states(pid):
+    """Returns the state letters of the threads. A signal affects them one after another."""
+    return {text.rpartition(") ")[2][0] for text in threads(pid, "stat").values()}
+
+
 def has_ended(pid):
     """Also true for a zombie."""
-    return read(pid, "stat").rpartition(") ")[2][:1] in ("", "Z", "X")
+    return states(pid) <= set("ZX")
 
 
 def children(pid):

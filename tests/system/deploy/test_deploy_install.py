@@ -83,7 +83,7 @@ def test_a_reload_that_hangs_is_killed(solo):
     solo.applies(solo.target("app", reload="true"), "1")
     target = solo.target("app", reload=f"sleep 99 & {solo.note('$!')}; wait", timeout=SHORT_TIMEOUT)
     assert solo.fails(target, "2") == "reload: timed out; restored"
-    assert not procfs.link(solo.notes(), "exe")
+    assert not procfs.link(int(solo.notes()), "exe")
 
 
 def test_a_daemon_that_holds_the_output_of_reload_outlives_the_agent(solo):

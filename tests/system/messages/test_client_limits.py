@@ -10,6 +10,7 @@ import socket
 from pathlib import Path
 
 import client
+import procfs
 import pytest
 from api_host import MESSAGES
 from fixtures import preloaded
@@ -206,7 +207,8 @@ def test_a_cut_list_is_an_error_even_before_the_daemon_closes_the_socket(net, st
         assert response.read(1) == b"{"
         if cause == "stop":
             host.process.send_signal(signal.SIGTERM)
-        wait_until(lambda: (host.directory / "paused").exists() and host.process.frozen())
+        wait_until(lambda: (host.directory / "paused").exists()
+                   and procfs.states(host.process.pid) == {"T"})
         with pytest.raises(ConnectionError):
             response.read()
     stack.close()

@@ -2,8 +2,10 @@
 
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import procfs
+import pytest
 from net import wait_until
 
 
@@ -16,6 +18,19 @@ def test_a_process_is_seen_until_it_is_reaped():
         wait_until(lambda: procfs.has_ended(child.pid))
         assert child.pid in procfs.family(os.getpid())
     assert child.pid not in procfs.family(os.getpid())
+
+
+def test_the_descendants_of_every_thread_are_found():
+    with ThreadPoolExecutor(1) as pool, pool.submit(
+            subprocess.Popen, ["sh", "-c", "sh -c 'echo $$; exec cat'; true"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE).result() as child:
+        assert int(child.stdout.readline()) in procfs.family(os.getpid())
+
+
+def test_only_what_has_vanished_is_omitted():
+    assert procfs.threads("self", "missing") == {}
+    with pytest.raises(IsADirectoryError):
+        procfs.read("self", "task")
 
 
 def test_a_process_may_be_reaped_during_a_path_lookup():
