@@ -181,9 +181,11 @@ class Day:
         self.wait(is_quiet, "the line is quiet", 0)
 
     def dropped_links(self):
+        """Ignores all ports of a disturbed host: without its daemon, a client joins as a peer."""
+        ignored = tuple(address.rpartition(":")[0] + ":" for address in self.disturbed)
         return [f"{machine.name} lost {address}: {cause}"
                 for machine in self.machines if machine.address() not in self.disturbed
-                for address, cause in machine.lost_links() if address not in self.disturbed]
+                for address, cause in machine.lost_links() if not address.startswith(ignored)]
 
     def limit(self):
         return self.budget + IDLE_BYTES_PER_SECOND * (time.monotonic() - self.began)
