@@ -145,7 +145,7 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     logs(r"hook message printed \d+ bytes more")
     logs(r"hook message took longer than \[hooks\] timeout")
     assert len(re.findall("hook message: for ever", peer.synced_log())) <= 100
-    wait_until(lambda: has_ended((net.directory / "forked").read_text().strip()))
+    wait_until(lambda: has_ended(int((net.directory / "forked").read_text())))
     wait_until(lambda: not children(peer.pid))
     counts = itemgetter("hooks_run", "hooks_failed", "hooks_dropped")
     wait_until(lambda: counts(peer.status()) == (6, 4, 0), what="6 hooks ran and 4 failed")

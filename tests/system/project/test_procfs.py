@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import procfs
@@ -25,6 +26,14 @@ def test_the_descendants_of_every_thread_are_found():
             subprocess.Popen, ["sh", "-c", "sh -c 'echo $$; exec cat'; true"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE).result() as child:
         assert int(child.stdout.readline()) in procfs.family(os.getpid())
+
+
+def test_a_process_outlives_its_main_thread():
+    code = ("import ctypes, os, threading; threading.Thread(target=os.read, args=(0, 1)).start(); "
+            "ctypes.CDLL(None).pthread_exit(0)")
+    with subprocess.Popen([sys.executable, "-c", code], stdin=subprocess.PIPE) as child:
+        wait_until(lambda: "Z" in procfs.states(child.pid))
+        assert not procfs.has_ended(child.pid)
 
 
 def test_only_what_has_vanished_is_omitted():
