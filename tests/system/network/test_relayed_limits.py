@@ -8,7 +8,7 @@ import struct
 
 import client
 import pytest
-from net import wait_until
+from net import passed, wait_until
 from relayed import ADDRESS, listen, start_seeds, tell
 
 pytestmark = pytest.mark.slow
@@ -66,6 +66,7 @@ def test_a_quarter_of_the_descriptors_and_threads_is_left(net, keep, limit):
 def test_runs_that_contest_a_silent_line_are_limited(net, keep):
     seed, = start_seeds(net, seed__max_relayed=1)
     line = open_line(seed, keep)
+    wait_until(passed(0.02))  # a line that opened in the same millisecond is not silent
     first = keep(listen(seed, incarnation=2))
     assert line.recv()["type"] == "Liveliness"
     assert keep(listen(seed, incarnation=3)).recv()["verdict"] == "full"

@@ -150,7 +150,8 @@ def clone(net):
 def test_the_tour_of_the_readme_works_in_the_order_printed(net):
     def run(command):
         done = net.run("bash", "-c", f"exec 2>&1; {command}", env=env)
-        return done.returncode, done.stdout.decode().strip()
+        slow_seeds = r"; the list may be incomplete: (most seeds|no seed has answered)[\w ]*"
+        return done.returncode, re.sub(slow_seeds, "", done.stdout.decode().strip())
 
     env = clone(net)
     tour = "\n".join(Document("README.md").blocks[TOUR])

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from build_helpers import ROOT
 from machine_helpers import gather, machine, switch_off
-from net import PEER, environment
+from net import PEER, environment, wait_until
 from value_host import single
 
 # The arguments are the script, the line, the end of it that bash replaces, and its words.
@@ -41,7 +41,9 @@ shells = pytest.mark.parametrize("shell", [bash, pytest.param(zsh, marks=pytest.
 
 
 def check(shell, expected, cwd):
-    assert {line: shell(line, cwd) for line in expected} == expected
+    """By design, completion offers nothing while the daemon is slow to answer."""
+    assert {line: wait_until(lambda: shell(line, cwd), what=line) if names else shell(line, cwd)
+            for line, names in expected.items()} == expected
 
 
 @pytest.mark.slow

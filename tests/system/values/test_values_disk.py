@@ -242,6 +242,7 @@ def test_replacing_more_data_than_the_disk_has_room_for_frees_space(net, local):
     other, host, values = single(net, name="other"), ValueHost(net), some("a", 120, 60000)
     disk = host.up_on_tmpfs(10)
     other.put(values)
+    wait_until(lambda: net.known() == {host.listen, other.listen})
     other.succeeds("--put", "last", "x", "--confirm", "--expect", "2")
     assert free_mib(disk) < 3
     (host if local else other).put(dict.fromkeys(values, ""))
@@ -258,6 +259,7 @@ def test_deletions_make_room_for_earlier_writes_that_did_not_fit(net, stale):
         (host.directory / "disk.stale").touch()
     host.up_on_tmpfs(4)
     other.put(old)
+    wait_until(lambda: net.known() == {host.listen, other.listen})
     other.succeeds("--put", "last", "x", "--confirm", "--expect", "2")
     other.put(some("new", 40, 60000))
     host.wait_status(values_file_up=0, values=81)
