@@ -49,8 +49,8 @@ class Publisher:
 
 
 class Reader:
-    def __init__(self, host):
-        self.process = host.pipeline("--receive", "--json", "--wait", str(LONG_WAIT),
+    def __init__(self, host, *options):
+        self.process = host.pipeline("--receive", "--json", "--wait", str(LONG_WAIT), *options,
                                      has_key=False)
 
     def events(self):
@@ -76,7 +76,8 @@ class Scene:
             self.host.env = slow_clock.env
             self.host.restart()
             self.host.wait_status(neighbors=1)
-        self.near, self.far = Reader(self.host), Reader(self.other)
+        # A restored message can reach the neighbor after newer ones.
+        self.near, self.far = Reader(self.host), Reader(self.other, "--ordered")
         self.publisher = Publisher(self.host)
         self.publisher.send(EARLIER[0])
         assert self.publisher.flush() == "ok"

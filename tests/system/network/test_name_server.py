@@ -18,6 +18,7 @@ from local_host import LIBRARY_CHAT
 from machine_helpers import needs_root
 from name_server import NXDOMAIN, SERVFAIL, SILENT, NameServer
 from net import BIN, wait_until, within
+from timers import DIALED
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
@@ -179,8 +180,7 @@ def test_a_link_stays_direct_if_its_handshake_only_loses_packets(net, network):
 
     *servers, delta, edge = bad_days_fleet.create(net, network)
     # Delta does not look for neighbors again, so the link is the one that edge dials.
-    delta.configure({"overlay.repair": "1h", "overlay.repair_max": "1h",
-                     "liveness.handshake": "1h"})
+    delta.configure({**DIALED, "overlay.repair": "1h", "liveness.handshake": "1h"})
     edge.configure({"overlay.dial_timeout": "1h"})
     delta.up()
     delta.process.wait_log(" registered ")
