@@ -13,7 +13,9 @@ from relayed import start_seeds
 pytestmark = pytest.mark.slow
 ASK = """import json, seedpeer
 with seedpeer.Peer({"wait": 60}) as peer:
-    print(json.dumps([peer.ask("self"), peer.ask("members all")]))
+    while (machines := peer.ask("members all"))[-1] == {"incomplete": True}:
+        pass  # the seed was slow
+    print(json.dumps([peer.ask("self"), machines]))
 """
 
 
@@ -33,8 +35,6 @@ def test_a_client_without_the_key_sees_absent_machines(net):
                       env={"PYTHONPATH": str(BIN / "lib")})
     program.wait(60)
     own, machines = json.loads(program.lines()[0])
-    if machines[-1] == {"incomplete": True}:  # the seed was slow
-        machines.pop()
     assert machines == a.ask("members", "--all") and own == machines[:1]
     assert [(m["name"], m["tags"], m.get("absent")) for m in machines] == [
         ("a", {}, None), ("b", {"role": "web"}, True)]

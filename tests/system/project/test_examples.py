@@ -165,6 +165,8 @@ def test_the_tour_of_the_readme_works_in_the_order_printed(net):
         program, = (text for text in Document("README.md").blocks if text.startswith("import "))
         assert run(f"PYTHONPATH='{daemons.BIN}/lib' python3 -c '{program}'") == (
             0, "3 of 3 members confirmed")
+        wait_until(lambda: net.run("bin/peer", "put", "k", "v", "--confirm", "--all").stderr
+                   == b"peer: 3 of 3 members confirmed\n", what="no warning about the seeds")
         assert run("./scripts/network.sh down")[0] == 0
         assert run("scripts/network.sh status") == (3, "The network is not up.")
     finally:

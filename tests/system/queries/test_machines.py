@@ -202,8 +202,8 @@ def test_http_shows_absent_machines(net):
     listed = a.ask("--members", "--all")
     assert [row.get("absent") for row in listed] == [None, True]
     for query, members in ("", listed[:1]), ("?all=no", listed[:1]), ("?all=yes", listed):
-        assert a.call("GET", "/v1/members" + query) == (200, {"members": members,
-                                                              "incomplete": False})
+        answer = 200, {"members": members, "incomplete": False}  # unless the seed is slow
+        wait_until(lambda: a.call("GET", "/v1/members" + query) == answer, what=answer)
     assert a.call("GET", "/v1/members?all=maybe")[0] == 400
     wait_until(lambda: re.findall(r"(?m)^\w+_machines(\w*) (\d+)$", get("/metrics")) ==
                [("", "2"), ("_absent", "1")], 20)

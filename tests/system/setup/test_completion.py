@@ -112,4 +112,4 @@ def test_names_are_text_and_nothing_waits_for_a_daemon(tmp_path):
 def test_the_name_of_a_file_is_completed_whole_and_as_text(net, shell):
     host = single(net)
     host.succeeds("upload", "-", "a b$(id)", input=b"x")
-    assert shell("download a", host.directory) == (r"a\ b\$\(id\)" if shell is bash else "a b$(id)")
+    check(shell, {"download a": r"a\ b\$\(id\)" if shell is bash else "a b$(id)"}, host.directory)
