@@ -5,6 +5,7 @@
 #include "io/net/seed_names.h"
 #include "io/net/sock.h"
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "io/transport/talk.h"
 
 #define GREETING_MS 3000
@@ -35,6 +36,7 @@ static enum err ask(const struct config_seed *seed, const struct asker *as,
 		e = talk_open_from(t, as->greeting, as->from, &addrs[i], w,
 				   now_ms + share_ms);
 		if (e == ERR_OK) {
+			distance_note(t->far_ms / TALK_ROUNDS);
 			e = talk_ask(t, m, want, reply, deadline);
 			if (e != ERR_OK || t == &own)
 				talk_close(t);
