@@ -6,6 +6,7 @@
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "io/transport/distance.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -109,6 +110,8 @@ static enum offer judge(struct attach *a, const struct msg_peer_reply *m,
 		*fault = "the daemon is older than 0.4.0, and holds no values";
 	if (*fault != NULL)
 		return OFFER_UNFIT;
+	if (name != NULL)
+		distance_note(m->time_ms);
 	if (!a->profile->subscribes || !m->require_signed ||
 	    a->config->security.require_signed)
 		return OFFER_FULL;

@@ -5,6 +5,7 @@
 #include "engine/gateway/descriptors.h"
 #include "engine/gateway/local.h"
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "engine/member/publisher.h"
 
 #include <stdlib.h>
@@ -76,6 +77,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
 		.id = h->now.self,
 		.neighbors = hub_neighbor_count(h->me->hub),
+		.time_ms = distance_ms(1),
 		.keys = { ids, strlen(ids) },
 		.require_signed = c->security.require_signed,
 		.ttl = true,

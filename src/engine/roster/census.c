@@ -4,6 +4,7 @@
 #include "core/event.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
+#include "io/transport/distance.h"
 #include "wire/machine.h"
 
 #include <stdlib.h>
@@ -119,12 +120,14 @@ static void keep_view(struct probe *p, const struct msg_view *v)
 static int64_t patience_ms(const struct census *c, const struct probe *p)
 {
 	if (c->depth == CENSUS_SEARCH && p->absent &&
-	    clock_ms() > c->start_ms + ABSENT_MS)
+	    clock_ms() > c->start_ms + ABSENT_MS + distance_ms(TALK_ROUNDS))
 		return 0;
 	if ((c->depth == CENSUS_SINGLE || c->patient) &&
 	    !(p->absent && c->certain))
 		return c->dial_ms;
-	return p->linked ? LINKED_MS : CONNECT_MS;
+	/* A lost packet matters only if the seeds cannot confirm the absence. */
+	return (p->linked ? LINKED_MS : CONNECT_MS) +
+	       (c->certain ? distance_ms(1) : distance_connect_ms(2));
 }
 
 static void run_probe(struct job *job, struct waker *w, bool stopped)

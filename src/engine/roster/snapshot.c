@@ -1,6 +1,7 @@
 #include "engine/roster/snapshot.h"
 
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "engine/roster/watch.h"
 
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include <sys/param.h>
 
 #define POLL_MS 20
+#define LIST_ROUNDS 8 /* 4 for the list, and 3 or more for a lost packet */
 
 static void collect(void *records, const struct member_record *m)
 {
@@ -40,7 +42,10 @@ static enum err await_list(struct watch *w, const struct snapshot_options *o)
 	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING) {
 		if (o->cancelled != NULL && o->cancelled(o->ctx))
 			return ERR_STOPPED;
-		if (o->deadline_ms != 0 && clock_ms() >= o->deadline_ms)
+		/* The distance may become known during the wait. */
+		if (o->deadline_ms != 0 &&
+		    clock_ms() - distance_connect_ms(LIST_ROUNDS) >=
+			    o->deadline_ms)
 			return ERR_OK;
 	}
 	return state == WATCH_READY || o->deadline_ms != 0 ? ERR_OK

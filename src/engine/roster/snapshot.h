@@ -22,7 +22,8 @@ struct snapshot_options {
 	struct log *log;              /* NULL: warnings go to stderr */
 	bool (*cancelled)(void *ctx); /* polled every 20 ms; or NULL */
 	void *ctx;
-	int64_t deadline_ms; /* then return a partial list; 0: none */
+	/* Then return a partial list; 0: none. Distant seeds get longer. */
+	int64_t deadline_ms;
 	bool quiet;          /* no warnings about seeds */
 	struct snapshot_cache *cache; /* or NULL */
 };

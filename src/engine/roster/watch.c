@@ -427,6 +427,8 @@ const char *watch_doubt(struct watch *w)
 	else if (!w->answered)
 		doubt = w->untried > 0 ? DOUBT "no seed has answered in time"
 				       : DOUBT "no seed answers";
+	else if (silent > complete && w->untried > 0)
+		doubt = DOUBT "most seeds have not answered in time";
 	else if (silent > complete)
 		doubt = DOUBT "most seeds are unreachable or reject the key";
 	if (knows_all_locked(w))

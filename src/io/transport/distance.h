@@ -1,14 +1,18 @@
 /* The round trip from this process to its most distant seed. A time limit that
  * waits for the network adds the round trips that it needs, so that a distant
- * machine is not taken for an absent one. Any thread. */
+ * machine is not taken for an absent one (docs/machines.md). Any thread. */
 #ifndef IO_DISTANCE_H
 #define IO_DISTANCE_H
 
-#include <stdint.h>
+#include "config/config.h"
 
-/* Records a round trip that was measured here, or by the local daemon. */
+/* Records the round trip that the local daemon reports. */
 void distance_note(int64_t rtt_ms);
-/* Returns the time of so many round trips; 0 until one is known. */
+/* Records the latest round trip to a seed, or with 0 that it is unreachable. */
+void distance_note_seed(const struct config_seed *seed, int64_t rtt_ms);
+/* Returns the time of so many round trips; 0 in a LAN, or if none is known. */
 int64_t distance_ms(int round_trips);
+/* The same, plus the time until TCP repeats a lost attempt to connect. */
+int64_t distance_connect_ms(int round_trips);
 
 #endif

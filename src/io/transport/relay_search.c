@@ -1,6 +1,7 @@
 #include "io/transport/relay_search.h"
 
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "io/transport/seed_talk.h"
 
 #include <sys/param.h>
@@ -149,6 +150,7 @@ enum err relay_search(struct talk *t, struct keys *keys, const struct addr *to,
 			    .has_tunnel = addr_is_relayed(to),
 			    .near = near,
 			    .waker = w,
+			    .rtt_ms = distance_ms(1),
 			    .span_ms = deadline_ms - began_ms,
 			    .deadline_ms = deadline_ms,
 			    .result = ERR_NO_RELAY,

@@ -9,6 +9,7 @@
 #include "io/transport/talk.h"
 
 #define GREETING_MS 3000
+#define DEAD_MS 2000   /* without a connection; then the distance is forgotten */
 #define UNASKED_MS 500 /* more than a refusal took; see closes_unasked */
 
 static enum err ask(const struct config_seed *seed, const struct asker *as,
@@ -33,14 +34,15 @@ static enum err ask(const struct config_seed *seed, const struct asker *as,
 		struct talk own, *t = as->keep != NULL ? as->keep : &own;
 
 		*who = addrs[i];
-		e = talk_open_from(t, as->greeting, as->from, &addrs[i], w,
-				   now_ms + share_ms);
-		if (e == ERR_OK) {
-			distance_note(t->far_ms / TALK_ROUNDS);
+		e = talk_connect(t, as->from, who, w, now_ms + share_ms);
+		if (e == ERR_OK || (e != ERR_STOPPED && share_ms >= DEAD_MS))
+			distance_note_seed(seed, t->far_ms / TALK_ROUNDS);
+		if (e == ERR_OK)
+			e = talk_hail(t, as->greeting, 0, now_ms + share_ms);
+		if (e == ERR_OK)
 			e = talk_ask(t, m, want, reply, deadline);
-			if (e != ERR_OK || t == &own)
-				talk_close(t);
-		}
+		if (e != ERR_OK || t == &own)
+			talk_close(t);
 		if (e == ERR_OK || e == ERR_STOPPED)
 			break;
 	}

@@ -26,16 +26,22 @@ int machines_fetch(const struct options *o, struct buf *records)
 	struct value_result r =
 		value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
 	struct value_client *c;
+	bool linked = false;
 
 	profile.wait_ms = needed ? profile.wait_ms : 0;
 	c = value_client_new(&profile, -1);
 	value_client_on_wait(c, waiting_announce, o);
-	if (c != NULL)
+	if (c != NULL) {
 		r = value_client_call(
 			c,
 			(struct msg_value_request){ .action = VALUE_MACHINES },
 			records);
+		linked = value_client_link(c)->has_neighbor;
+	}
 	value_client_free(c);
+	/* A daemon that was starting knows its distance only now. */
+	if (needed && r.status == VALUE_OK && !linked)
+		(void)attach_probe(profile, &(struct attach){ 0 });
 	if (o->all && r.status == VALUE_OK)
 		warn_if_none(bytes_of(records));
 	if (!needed || r.status == VALUE_OK)
