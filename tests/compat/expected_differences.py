@@ -238,6 +238,8 @@ for version in "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0":
     EXPECTED[version]["test_journal.py::test_messages_older_than_max_age_are_not_restored"] = (
         "it expects a restart to delete week-old messages, which now stay for 30 days")
 
+EXPECTED["0.9.0"] = {}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
 NOT_RUN = {
@@ -257,7 +259,7 @@ NOT_RUN |= {
     "test_deploy_crashes.py::test_a_bad_release_that_restarts_the_daemon_is_not_tried_again":
         "a change of another target now permits a retry, and its reload then waits for ever",
 }
-NEVER_RUN = {  # also with 0.8.0
+NOT_RUN_BEFORE_0_9 = {
     f"test_deploy_crashes.py::test_a_release_waits_for_the_boot_and_survives_a_shutdown[{late}]":
         "it counts the calls of systemctl, which a second process of the agent now makes too"
     for late in (False, True)
@@ -280,7 +282,8 @@ def name_of(test):
 
 def not_run(config):
     version = tuple(map(int, config.getoption("release").split(".")))
-    return NEVER_RUN | (NOT_RUN if version < (0, 8, 0) else {})
+    return ((NOT_RUN if version < (0, 8, 0) else {})
+            | (NOT_RUN_BEFORE_0_9 if version < (0, 9, 0) else {}))
 
 
 def pytest_collection_modifyitems(config, items):
