@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 
 import pytest
@@ -21,6 +22,16 @@ mv incoming "$SEEDPEER_VALUE_KEY"
     "hooks.message": "{ cat; echo; } >>messages\n",
     "queries.echo": "tee -a queries\n",
 }
+# What a command may say on stderr while all is well.
+NO_WARNING = re.compile(r"""(peer|deploy):\ (\d+)\ of\ \2\ (members|machines)\ [\w ]+
+                          | deploy:\ changed:\ [\w ]+
+                          | (\d+)\ of\ \4\ peers\ have\ it | .*\ hops?\ .*\ ms.*  # a trace
+                         """, re.X)
+
+
+def warnings(stderr):
+    """Returns the lines that have no place in a healthy network."""
+    return [line for line in stderr.splitlines() if not NO_WARNING.fullmatch(line)]
 
 
 class Machine(LocalHost):
@@ -42,6 +53,12 @@ class Machine(LocalHost):
         """Moves the machine behind its host, which becomes a router."""
         self.prefix = [*self.hosts.add_behind(self.number), "env", "-C", self.name]
 
+    def set_distance(self, round_trip_ms, loss_percent):
+        """Delays the line of its host, or skips the test."""
+        if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+            pytest.skip("needs /dev/net/tun")
+        self.hosts.delay_line(self.number, round_trip_ms / 2, loss_percent)
+
     def is_relayed(self):
         return self.status().get("address", "").startswith("[febf:")
 
@@ -58,7 +75,7 @@ class Machine(LocalHost):
         self.process = self.daemon(program=self.program, env=self.daemon_env)
 
     def down(self):
-        assert self.process.ends(seconds=20) == 0
+        assert self.process is None or self.process.ends(seconds=20) == 0
 
     def is_up(self):
         return self.process is not None and self.process.running()
@@ -117,11 +134,11 @@ class Machine(LocalHost):
 
 
 @contextlib.contextmanager
-def network(net):
-    """Yields a host for each of NAMES, or skips the test."""
+def network(net, names=NAMES):
+    """Yields a host for each name, or skips the test."""
     if reason := why_not():
         pytest.skip(reason)
-    with Hosts(len(NAMES)) as hosts, contextlib.closing(net):
+    with Hosts(len(names)) as hosts, contextlib.closing(net):
         yield hosts
 
 
