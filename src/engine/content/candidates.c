@@ -1,6 +1,7 @@
 /* Collects the machines that a download may ask. search_cost chooses. */
 #include "engine/content/content_impl.h"
 
+#include "io/log/evidence.h"
 #include "io/os/clock.h"
 #include "engine/member/hub/hub_values.h"
 #include "engine/member/tunnels.h"
@@ -29,7 +30,9 @@ static void read_machines(struct candidates *all, uint32_t slot)
 	uint64_t position = 0, seen[2] = { 0 }, place;
 	int effort = INT_MAX;
 
-	(void)addr_parse(writer.at, writer.n, &all->writer); /* if unnamed */
+	/* It has no record if it is unnamed, or has `remember = no`. */
+	(void)evidence_resolve(c->me->evidence, writer.at, writer.n,
+			       &all->writer);
 	while ((slot = table_next_match(t, &position, &filter, &effort)) !=
 	       INDEX_NONE) {
 		struct record r = value_record(table_at(t, slot));
