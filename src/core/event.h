@@ -96,6 +96,8 @@ struct ev_line {
 	struct addr addr; /* that this peer had when it opened the line */
 	bool taken;
 	struct addr_list lan; /* if any: no line is open; these need none */
+	struct addr direct;   /* if any: the peer needs no line at this host */
+	bool learn_address;   /* with it; see struct node_options */
 };
 
 struct ev_messages {

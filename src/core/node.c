@@ -61,7 +61,6 @@ struct node *node_new(const struct node_options *o)
 	rng_init(&n->n.rng, o->rng_seed);
 	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);
 	n->m.registration.relayed = o->relayed;
-	n->m.registration.was_relayed = o->was_relayed;
 	n->m.registration.renew_ms = NEVER_MS;
 	known_init(&n->m.known, o);
 	gossip_init(&s);
@@ -376,7 +375,7 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		n->g.guarantee.started = true;
 		liveness_start(&s);
 		outage_start(&s, knows_direct(&n->m.known));
-		overlay_ask_seeds(&s, ROUND_JOIN);
+		overlay_start(&s);
 		break;
 	case EV_TICK:
 		tick(&s, n->expected);

@@ -35,7 +35,6 @@ struct node_options {
 	struct identity self;
 	bool learn_address; /* take the host that a seed sees */
 	struct addr relayed; /* to take behind NAT (R28); or none */
-	bool was_relayed;   /* its LAN knows it by that address */
 	bool sends_only;    /* it asks for no history, so it learns no ages */
 	bool standby;       /* it leaves when its host has a daemon again */
 	bool awaits_daemon; /* standbys do not acknowledge yet (R23) */

@@ -260,16 +260,6 @@ static void on_known(struct step *s, const struct ev_request *ev, uint8_t slot)
 	}
 }
 
-/* Returns whether this peer may be about to resume its relayed address. Until
- * then, a relayed caller would mistake it for the backbone (R28). */
-static bool is_undecided(const struct step *s)
-{
-	const struct registration *g = &s->m->registration;
-
-	return g->was_relayed && g->round.active &&
-	       g->round.kind == ROUND_JOIN && !addr_is_relayed(&s->n->self.addr);
-}
-
 void admission_on_request(struct step *s, const struct ev_request *ev)
 {
 	struct neighbors *n = s->n;
@@ -278,8 +268,7 @@ void admission_on_request(struct step *s, const struct ev_request *ev)
 
 	if (overlay_is_self(s, a))
 		answer(s, ev->conn, PEER_SELF);
-	else if (n->stopped || is_stranger(n, ev->request->network) ||
-		 (addr_is_relayed(a) && is_undecided(s)))
+	else if (n->stopped || is_stranger(n, ev->request->network))
 		answer(s, ev->conn, PEER_BUSY);
 	else if (slot != LINK_NONE)
 		on_known(s, ev, slot);

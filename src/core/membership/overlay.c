@@ -117,18 +117,12 @@ static void recall(struct step *s)
 		overlay_candidate(s, &k->v[i].addr, &s->n->self.addr);
 }
 
-static void take_relayed(struct step *s, struct addr a);
-
 static void finish_round(struct step *s)
 {
 	const struct registration *g = &s->m->registration;
 	enum round_kind kind = g->round.kind;
 	unsigned answered = g->round.answered;
 
-	/* No seed says whether it is still behind NAT, so it assumes that. */
-	if (kind == ROUND_JOIN && answered == 0 && g->was_relayed &&
-	    !addr_is_relayed(&s->n->self.addr))
-		take_relayed(s, g->relayed);
 	if (kind == ROUND_RENEW)
 		rotate(s);
 	else if (kind == ROUND_REPAIR && answered == 0)
@@ -172,13 +166,15 @@ static void take_address(struct step *s, struct addr a, uint16_t port)
 			overlay_renew(s, i);
 }
 
-/* Takes a relayed address, and registers it in a new round. */
-static void take_relayed(struct step *s, struct addr a)
+/* Changes to or from a relayed address, and registers in a new round. */
+static void switch_address(struct step *s, struct addr a, bool learns)
 {
 	struct round *r = &s->m->registration.round;
 	bool joining = r->active && r->kind == ROUND_JOIN;
 
-	r->active = s->n->learn_address = false;
+	r->active = false;
+	s->n->learn_address = learns;
+	s->m->registration.trial = (struct trial){ 0 };
 	effects_add(s->out, EF_ADDRESS);
 	take_address(s, a, s->n->self.addr.port);
 	overlay_ask_seeds(s, joining ? ROUND_JOIN : ROUND_REPAIR);
@@ -187,7 +183,7 @@ static void take_relayed(struct step *s, struct addr a)
 void overlay_relay(struct step *s)
 {
 	if (!s->n->stopped && registration_give_up_address(s))
-		take_relayed(s, s->m->registration.relayed);
+		switch_address(s, s->m->registration.relayed, false);
 }
 
 /* These dials run beside the repair, whose candidates may all time out. */
@@ -204,6 +200,22 @@ static void dial_lan(struct step *s, const struct addr_list *lan)
 	}
 }
 
+/* A relayed peer takes ten round trips to register, and its address does not
+ * depend on the answers. So it dials its last direct neighbors meanwhile. */
+void overlay_start(struct step *s)
+{
+	const struct known *k = &s->m->known;
+	const struct addr *self = &s->n->self.addr;
+
+	overlay_ask_seeds(s, ROUND_JOIN);
+	if (!addr_is_relayed(self))
+		return;
+	effects_add(s->out, EF_ADDRESS);
+	for (unsigned i = 0; i < k->n && backbone_may_fall_back(s); i++)
+		if (k->v[i].dialed && !addr_is_relayed(&k->v[i].addr))
+			dial_lan(s, &(struct addr_list){ &k->v[i].addr, 1 });
+}
+
 /* While a line was down, the seeds may have removed this peer. */
 void overlay_on_line(struct step *s, const struct ev_line *ev)
 {
@@ -215,6 +227,10 @@ void overlay_on_line(struct step *s, const struct ev_line *ev)
 		dial_lan(s, &ev->lan);
 		return;
 	}
+	if (!addr_is_none(&ev->direct)) {
+		switch_address(s, ev->direct, ev->learn_address);
+		return;
+	}
 	if (!ev->taken) {
 		registration_renew_now(s);
 		overlay_repair(s);
@@ -222,7 +238,7 @@ void overlay_on_line(struct step *s, const struct ev_line *ev)
 	}
 	for (size_t i = 0; i < sizeof id; i++)
 		id[i] = (uint8_t)rng_u64(&s->n->rng);
-	take_relayed(s, addr_relayed(id, 0));
+	switch_address(s, addr_relayed(id, 0), false);
 }
 
 void overlay_on_seed(struct step *s, const struct ev_seed *ev)
@@ -236,7 +252,7 @@ void overlay_on_seed(struct step *s, const struct ev_seed *ev)
 		plan_repair(s); /* the answer may have come after its round */
 		break;
 	case SEED_NAT:
-		take_relayed(s, s->m->registration.relayed);
+		switch_address(s, s->m->registration.relayed, false);
 		break;
 	case SEED_LATE:
 		overlay_fill(s);

@@ -12,6 +12,7 @@
 #include "engine/member/hub/hub.h"
 #include "engine/member/identity.h"
 #include "engine/member/query_log.h"
+#include "engine/member/reach.h"
 #include "engine/member/seeds.h"
 
 #include <errno.h>
@@ -192,6 +193,8 @@ enum err member_start(struct member *me)
 				  seeds_note_key);
 	if (e == ERR_OK)
 		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
+	if (e == ERR_OK && !addr_is_none(&me->memory.direct))
+		e = reach_retest(me);
 	if (e != ERR_OK)
 		return e;
 	me->begun = true;

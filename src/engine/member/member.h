@@ -74,6 +74,7 @@ struct counters {
 	atomic_uint_fast64_t bytes_in, bytes_out;
 	atomic_size_t clients; /* see gateway/local.h */
 	atomic_uint calls;     /* see reach_note_call */
+	atomic_uint probes;    /* those that may be a seed's dial of the port */
 };
 
 /* Limits the rate of one kind of log line. */

@@ -28,6 +28,8 @@ void facts_format(struct buf *b, const struct facts *f)
 	buf_fmt(b, "published %" PRIu64 "\n", f->published);
 	if (f->only_senders)
 		buf_str(b, "only_senders 1\n");
+	if (f->relayed)
+		buf_str(b, "relayed 1\n");
 	for (size_t i = 0; i < f->known_count; i++)
 		buf_fmt(b, "%s %s\n",
 			f->known[i].dialed ? "dialed" : "accepted",
@@ -88,6 +90,8 @@ static bool read_line(const char *line, size_t n, struct facts *f)
 		good = decimal_read(value, left, SEQ_MAX, &f->published);
 	} else if (is_same_word("only_senders", line, word)) {
 		f->only_senders = true;
+	} else if (is_same_word("relayed", line, word)) {
+		f->relayed = true;
 	} else if (is_same_word("lan", line, word) && f->lan.n < LAN_ROUTES_MAX) {
 		good = read_route(value, left, &f->lan.v[f->lan.n++]);
 	} else if ((is_same_word("dialed", line, word) ||
@@ -197,8 +201,13 @@ void memory_begin(struct member *me, struct node_options *o)
 			now.incarnation + 1 + chance % INCARNATION_STEP;
 	o->known = me->memory.last.known;
 	o->known_count = me->memory.last.known_count;
-	o->was_relayed =
-		facts_fit_lan(&now, &o->self.addr) && !addr_is_none(&o->relayed);
+	if (!addr_is_none(&o->relayed) &&
+	    (now.lan.n > 0 ? facts_fit_lan(&now, &o->self.addr) : now.relayed)) {
+		me->memory.direct = o->self.addr;
+		me->memory.learn_address = o->learn_address;
+		o->self.addr = o->relayed;
+		o->learn_address = false;
+	}
 	for (size_t i = now.lan.n; i-- > 0;)
 		relays_note_lan(keys_relays(me->to_peers.keys), now.lan.v[i]);
 	me->had_keeper =
@@ -225,10 +234,9 @@ static void look(struct member *me, bool ending)
 	now.known_count = hub_known(me->hub, now.known);
 	now.only_senders = now.known_count > 0 && !me->had_keeper;
 	self = hub_self(me->hub); /* its messages may keep a former address */
-	if (addr_is_relayed(&self.addr))
+	now.relayed = addr_is_relayed(&self.addr);
+	if (now.relayed)
 		now.lan = relays_lan(keys_relays(me->to_peers.keys));
-	else if (memory_previous(me) != 0) /* it may still become relayed */
-		now.lan = me->memory.last.lan;
 	write_facts(me, &now);
 }
 

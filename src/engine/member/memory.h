@@ -23,6 +23,7 @@ struct facts {
 	uint64_t published;
 	struct known_peer known[KNOWN_MAX];
 	size_t known_count;
+	bool relayed;
 	struct lan_routes lan; /* of a relayed run */
 	bool only_senders; /* none of them, ever, kept messages */
 };
@@ -30,6 +31,10 @@ struct facts {
 struct memory {
 	struct facts last;   /* of the run before */
 	_Atomic int64_t successor_ms; /* see memory_previous: until when */
+	/* If this run has resumed the relayed address: what it would have
+	 * started with otherwise. Constant once the threads run. */
+	struct addr direct;
+	bool learn_address;
 	struct hash written; /* what the file says */
 	int64_t next_ms;     /* when to look for changes */
 	bool unread;         /* the disk failed, so `last` may be wrong */

@@ -12,12 +12,16 @@
 #include "engine/member/seeds.h"
 
 #include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
 #define HEAD_START_MS 200 /* for each witness, before the next is asked too */
 /* The same for a seed's port, and for all witnesses together. Old ones cannot
  * tell, so the survey often comes to one that is down. */
 #define PORT_HEAD_START_MS 20
 #define PORT_WAIT_MS 1000
+#define RETEST_MS 1000 /* between attempts of reach_retest; it doubles */
+#define RETEST_MAX_MS 30000
 #define WITNESSES_MAX (CONFIG_SEEDS_MAX + LINK_SLOTS)
 
 struct survey {
@@ -79,6 +83,8 @@ void reach_note_call(struct member *me, const struct addr *remote)
 
 	if (addr_is_relayed(&self) || !is_this_host(remote, &self))
 		me->counters.calls++;
+	if (!addr_is_loopback(remote))
+		me->counters.probes++;
 }
 
 bool reach_call_back(struct member *me, const struct message *m,
@@ -290,6 +296,96 @@ static void switch_to_relay(struct member *me)
 	now = hub_self(me->hub);
 	if (!addr_equal(&now.addr, &former.addr))
 		seeds_withdraw(me->seeds, &former);
+}
+
+struct retest {
+	struct job job; /* must be first */
+	struct member *me;
+	bool answered;
+};
+
+/* Has the seeds dial the address, until a majority agrees. Returns whether most
+ * of those that answer have got through, or no longer relay. */
+static bool is_open(struct retest *x, const struct addr *a, struct waker *w)
+{
+	struct member *me = x->me;
+	struct message m = { MSG_REGISTER, .reg = { .id = { TEST_INCARNATION, *a },
+						    .relays = true } };
+	struct asker as = { &me->to_seeds, .from = &me->memory.direct };
+	const struct config *c; /* a reload may replace it meanwhile */
+	size_t yes = 0, no = 0;
+
+	for (size_t i = 0; i < (c = me->config)->seed_count &&
+			   MAX(yes, no) <= c->seed_count / 2;
+	     i++) {
+		struct config_seed seed = c->seeds[i];
+		unsigned before = me->counters.probes;
+		struct message reply = { 0 };
+		struct addr who;
+
+		if (seed_talk(&seed, &as, &m, MSG_PEER_LIST, w,
+			      c->overlay.seed_timeout_ms, &reply,
+			      &who) != ERR_OK)
+			continue;
+		if (me->counters.probes != before || !reply.peer_list.relays)
+			yes++;
+		else
+			no++;
+		message_clear(&reply);
+	}
+	x->answered = yes + no > 0;
+	return yes > no;
+}
+
+/* Tries the addresses in the order of a first start. */
+static void retest(struct retest *x, struct waker *w)
+{
+	struct member *me = x->me;
+	struct ev_line news = { .direct = me->memory.direct,
+				.learn_address = me->memory.learn_address };
+	struct identity former;
+	struct addr seen;
+
+	(void)seeds_reach_me(me->seeds, &seen);
+	if (addr_is_none(&seen)) /* no seed has answered yet */
+		return;
+	seen.port = news.direct.port;
+	if (!is_open(x, &news.direct, w)) {
+		if (!news.learn_address || seen.family != news.direct.family ||
+		    addr_equal(&seen, &news.direct) || !is_open(x, &seen, w))
+			return;
+		news.direct = seen;
+	}
+	former = hub_self(me->hub);
+	news.addr = former.addr;
+	seeds_withdraw(me->seeds, &former);
+	hub_on_line(me->hub, &news);
+}
+
+static void run_retest(struct job *job, struct waker *w, bool stopped)
+{
+	struct retest *x = (struct retest *)job;
+
+	for (int64_t ms = RETEST_MS;
+	     !stopped && !x->answered &&
+	     waker_sleep(w, clock_ms() + ms) != ERR_STOPPED;
+	     ms = MIN(2 * ms, RETEST_MAX_MS))
+		retest(x, w);
+	free(x);
+}
+
+enum err reach_retest(struct member *me)
+{
+	struct retest *x = malloc(sizeof *x);
+	enum err e;
+
+	if (x == NULL)
+		return ERR_NOMEM;
+	*x = (struct retest){ .job.run = run_retest, me };
+	e = pool_submit(me->dials, &x->job);
+	if (e != ERR_OK)
+		free(x);
+	return e;
 }
 
 int reach_report(void *member, const struct prompt_request *q, struct buf *b)

@@ -9,6 +9,9 @@
 /* Runs the command `reach`. It asks seeds, and then neighbors, to call back.
  * `reach relay` first makes this peer relayed, if it may be (R28). */
 int reach_report(void *member, const struct prompt_request *q, struct buf *b);
+/* Tests in the background whether a peer that has resumed its relayed address
+ * can be dialed by now, and then gives it its direct address (R28). */
+enum err MUST_CHECK reach_retest(struct member *me);
 /* Counts a connection that began with Liveliness, if another host made it. */
 void reach_note_call(struct member *me, const struct addr *remote);
 /* Calls back if a neighbor asks for that. Returns false for other messages. */

@@ -299,10 +299,11 @@ static void add_locked(struct tunnels *r, const struct config_seed *seed,
 
 void tunnels_update(struct tunnels *r, const struct identity *self)
 {
+	bool relayed = addr_is_relayed(&self->addr);
 	const struct config *c;
 	struct tunnel *l;
 
-	if (!addr_is_relayed(&self->addr))
+	if (r == NULL)
 		return;
 	c = r->me->config;
 	mutex_lock(&r->mu);
@@ -310,7 +311,7 @@ void tunnels_update(struct tunnels *r, const struct identity *self)
 		if (!identity_equal(&l->self, self) ||
 		    config_seed_place(c, &l->seed) >= c->seed_count)
 			l->obsolete = true;
-	for (size_t i = 0; i < c->seed_count && !r->stopped; i++)
+	for (size_t i = 0; i < c->seed_count && relayed && !r->stopped; i++)
 		if (find_locked(r, &c->seeds[i]) == NULL)
 			add_locked(r, &c->seeds[i], self);
 	mutex_unlock(&r->mu);

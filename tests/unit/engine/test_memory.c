@@ -7,6 +7,7 @@ TEST(what_was_written_is_read_and_any_change_to_it_is_seen)
 	struct facts f = { .port = 4711,
 			   .incarnation = 1766000000000,
 			   .published = 42,
+			   .relayed = true,
 			   .known_count = KNOWN_MAX },
 		     g;
 	struct buf b = { 0 };
@@ -29,6 +30,7 @@ TEST(what_was_written_is_read_and_any_change_to_it_is_seen)
 	assert_int_equal(g.port, f.port);
 	assert_int_equal(g.incarnation, f.incarnation);
 	assert_int_equal(g.published, f.published);
+	assert_true(g.relayed);
 	assert_int_equal(g.known_count, KNOWN_MAX);
 	for (unsigned i = 0; i < KNOWN_MAX; i++) {
 		assert_true(addr_equal(&g.known[i].addr, &f.known[i].addr));

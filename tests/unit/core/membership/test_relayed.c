@@ -592,28 +592,65 @@ TEST(dials_in_the_lan_do_not_hold_up_the_repair)
 	fixture_free(f);
 }
 
-TEST(a_restart_resumes_the_relayed_address_only_if_no_seed_answers)
+TEST(a_relayed_start_dials_its_last_direct_neighbors_before_a_seed_answers)
 {
-	for (unsigned i = 0; i < 4; i++) {
-		struct node_options o = { .relayed = relayed_addr(SELF),
-					  .was_relayed = i % 2 == 1 };
-		struct fixture *f = node_at(number_addr(SELF), 1, o);
-		struct question q = { 0, ASK_REGISTER };
-		bool silent = i < 2;
+	struct known_peer known[] = { { relayed_addr(1), true },
+				      { number_addr(2), false },
+				      { number_addr(3), true },
+				      { number_addr(4), true },
+				      { number_addr(5), true } };
+	struct node_options o = { .known = known, .known_count = 5 };
+	struct fixture *f = node_at(number_addr(SELF), 1, o);
 
-		start(f);
-		assert_int_equal(relayed_asks(f, 1, false) == LINK_NONE,
-				 o.was_relayed);
-		if (silent)
-			seed_silent(f, q);
-		else
-			seed_lists(f, q, NULL, 0);
-		assert_int_equal(effect_count(f, EF_JOINED), 1);
-		assert_int_equal(addr_is_relayed(&node_self(f->node)->addr),
-				 silent && o.was_relayed);
-		assert_int_not_equal(relayed_asks(f, 2, false), LINK_NONE);
-		fixture_free(f);
+	start(f);
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	fixture_free(f);
+	f = node_at(relayed_addr(SELF), 1, o);
+	start(f);
+	for (size_t i = 0; i < 2; i++)
+		assert_true(addr_equal(&effect_at(f, EF_DIAL, i)->dial.to,
+				       &known[2 + i].addr));
+	both_dials_succeed(f);
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, &known[4].addr, 1);
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	assert_int_equal(effect_count(f, EF_SETTLED), 1);
+	fixture_free(f);
+}
+
+TEST(former_neighbors_that_are_silent_delay_no_other_dial)
+{
+	struct known_peer known[] = { { number_addr(3), true },
+				      { number_addr(4), true } };
+	struct addr servers[] = { number_addr(1), number_addr(2) };
+	struct node_options o = { .known = known, .known_count = 2 };
+	struct fixture *f = node_at(relayed_addr(SELF), 1, o);
+
+	start(f);
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, servers, 2);
+	both_dials_succeed(f);
+	fixture_free(f);
+}
+
+TEST(a_return_to_the_direct_address_is_undone_if_the_seeds_cannot_dial_it)
+{
+	struct site router = { "router", "n", OUTSIDE, .relayed = true };
+	struct node_options o = { .relayed = relayed_addr(SELF) };
+	struct fixture *f = node_at(o.relayed, 1, o);
+	struct ev_line open = { o.relayed, .direct = host_addr(INSIDE, PORT),
+				.learn_address = true };
+
+	start(f);
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, NULL, 0);
+	step(f, &(struct event){ .kind = EV_LINE, .line = open });
+	for (unsigned host = INSIDE; host <= OUTSIDE; host++) {
+		struct effect asked = *effect_one(f, EF_SEED);
+		struct addr tried = host_addr(host, PORT);
+
+		assert_true(addr_same_host(&asked.seed.self.addr, &tried));
+		answer_as(f, &router, &asked);
 	}
+	assert_true(addr_equal(&node_self(f->node)->addr, &o.relayed));
+	fixture_free(f);
 }
 
 TEST(remembered_relayed_neighbors_do_not_end_the_repair)
