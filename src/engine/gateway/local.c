@@ -121,7 +121,7 @@ static void look_at_member(struct local *l)
 	}
 	h->now = hub_watch(h->me->hub, &w);
 	l->throttled = w.throttled;
-	alone = h->now.single || (h->is_daemon && w.alone_ms >= HUB_ALONE_MS);
+	alone = h->now.single || (h->is_daemon && w.alone_ms >= hub_alone_ms());
 	/* The first member of a network has no neighbor to wait for. */
 	h->linked_ms =
 		alone && w.found_none && seeds_trouble(h->me->seeds) == NULL

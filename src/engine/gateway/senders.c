@@ -130,7 +130,7 @@ static enum sender_verdict judge(const struct sender *s)
 
 	return sender_log_judge(pending_fate(s), &node,
 				journal_state(s->me->journal).id != 0,
-				clock_ms() - s->me->started_ms < HUB_ALONE_MS);
+				clock_ms() - s->me->started_ms < hub_alone_ms());
 }
 
 static void recover(struct sender *s)

@@ -12,6 +12,7 @@
 #include "core/node.h"
 #include "core/persist.h"
 #include "core/stream.h"
+#include "io/transport/distance.h"
 #include "io/transport/link.h"
 #include "engine/member/member.h"
 
@@ -135,7 +136,12 @@ struct join_progress hub_progress(struct hub *h);
 
 #define HUB_THROTTLE_MS 20 /* for each started */
 #define HUB_THROTTLE_BYTES 65536
-#define HUB_ALONE_MS 1000 /* a daemon waits this long for a neighbor */
+
+/* Returns how long a daemon waits for a neighbor; a dial takes 3 round trips. */
+static inline int64_t hub_alone_ms(void)
+{
+	return 1000 + distance_ms(4);
+}
 
 /* How far the slowest active client has read, in the units of a cursor. */
 struct read_mark {

@@ -6,7 +6,7 @@
 
 /* Returns whether the daemon counts as a single machine. That needs the seeds
  * to list no other peer, unless it has never had another daemon as a neighbor:
- * then HUB_ALONE_MS since the start is enough. */
+ * then hub_alone_ms() since the start is enough. */
 static bool is_single_locked(struct hub *h) NEEDS(h->mu)
 {
 	enum company company = seeds_company(h->me->seeds);
@@ -15,7 +15,7 @@ static bool is_single_locked(struct hub *h) NEEDS(h->mu)
 		return false;
 	return (company == COMPANY_NONE && h->settled) ||
 	       (!h->me->had_keeper &&
-		clock_ms() - h->started_ms >= HUB_ALONE_MS);
+		clock_ms() - h->started_ms >= hub_alone_ms());
 }
 
 struct outlook hub_outlook(struct hub *h)
