@@ -492,6 +492,8 @@ struct value_outlook node_value_outlook(const struct node *n,
 
 	if (m != NULL)
 		known.company = VALUES_CUT_OFF;
+	known.seeking = n->m.registration.round.pending != 0 ||
+			candidates_dialed(&s) > 0;
 	o = exchange_outlook(&s, &known);
 	o.outage = n->g.outage.state == OUTAGE_CUT_OFF;
 	if (m != NULL)

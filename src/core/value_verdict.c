@@ -4,6 +4,8 @@
 
 #define NOT_RECEIVED \
 	"the daemon has not yet received the values of the network: "
+#define STORED \
+	"the data may be stale: " NOT_RECEIVED "the exchange is still going on"
 
 bool value_completes_alone(const struct value_outlook *o)
 {
@@ -35,8 +37,7 @@ static struct value_result explain_doubt(const struct value_outlook *o)
 	if (o->table == TABLE_REFUSING)
 		why = "the table is full and lacks values of other machines; "
 		      "raise [store] max_values and reload";
-	else if (o->exchange == EXCHANGE_STARTING ||
-		 o->exchange == EXCHANGE_RUNNING)
+	else if (o->exchange != EXCHANGE_NONE && o->exchange != EXCHANGE_DONE)
 		why = NOT_RECEIVED "the exchange is still going on";
 	else if (o->table == TABLE_REFUSED)
 		why = "the table was full and still lacks values of other "
@@ -52,15 +53,26 @@ static struct value_result explain_doubt(const struct value_outlook *o)
 	return value_failure(VALUE_UNKNOWN, "%s", why);
 }
 
+/* Returns whether a list that has waited in vain for the first values is served
+ * from the stored table, as it would be without a network. */
+static bool lists_stored(const struct value_outlook *o, enum value_action action)
+{
+	return action != VALUE_GET && o->exchange == EXCHANGE_JOINING &&
+	       !o->catching_up && o->table == TABLE_COMPLETE &&
+	       o->disk != DISK_FAILING;
+}
+
 bool value_judge_read(const struct value_outlook *o, enum value_action action,
 		      bool found, bool expired, struct value_result *out)
 {
-	if (found && !expired && o->exchange == EXCHANGE_STARTING)
+	bool early = o->exchange <= EXCHANGE_JOINING;
+
+	if (found && !expired && early)
 		return false;
-	if (found)
-		*out = (struct value_result){ .stale = o->table >=
-						       TABLE_REFUSED };
-	else if (knows_all(o, action))
+	if (found || (expired && lists_stored(o, action))) {
+		*out = value_failure(VALUE_OK, "%s", early ? STORED : "");
+		out->stale = o->table >= TABLE_REFUSED;
+	} else if (knows_all(o, action))
 		*out = action == VALUE_GET
 			       ? value_failure(VALUE_MISSING, "no such value")
 			       : (struct value_result){ VALUE_OK };

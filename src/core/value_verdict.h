@@ -18,6 +18,7 @@ enum table_state {
  * Requests wait for it, because the stored table may be out of date. */
 enum exchange_state {
 	EXCHANGE_STARTING, /* a neighbor with newer values may answer soon */
+	EXCHANGE_JOINING,  /* the same later on, when writes wait no longer */
 	EXCHANGE_NONE,
 	EXCHANGE_RUNNING, /* an answer is due that the table depends on */
 	EXCHANGE_DONE
@@ -50,7 +51,10 @@ struct value_setting {
 	enum value_company company; /* without regard to the neighbors */
 	enum disk_state disk;
 	bool joining;   /* the first dials are not over */
+	bool seeking;   /* a dial or a request to a seed is under way */
+	bool answered;  /* a seed on another host has sent a list */
 	int64_t age_ms; /* of the run */
+	int64_t rtt_ms; /* to the seeds; 0 until one has been reached */
 };
 
 /* A local write that is in the table. */

@@ -10,7 +10,10 @@
 
 #define QUIET_MS 1000 /* without records, before a new table is complete */
 #define BUSY_MS 5000  /* the longest wait for a pause in steady writes */
-#define START_MS 3000 /* the longest wait for the first exchange */
+#define START_MS 3000 /* the longest wait for the first exchange, if offline */
+#define JOIN_MS 15000 /* and once a seed has answered; others may be silent */
+#define JOIN_ROUND_TRIPS 32 /* in addition; discovering NAT takes 25 */
+#define RETRY_ROUND_TRIPS 16 /* until a refused dial has been repeated */
 #define PACE_MS 20    /* between small frames with records of other machines */
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
 #define PAUSE_FIRST_MS 4000 /* between answers to a table that refuses them */
@@ -384,6 +387,8 @@ static void on_answer(struct step *s, uint8_t slot)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		last &= !is_source(s, i) || !x->links[i].awaited;
 	x->informed |= l->complete || last;
+	x->assured |= x->informed &&
+		      !addr_is_relayed(&s->n->links[slot].info.id.addr);
 	if (l->complete && !l->lacking && !x->full)
 		complete(s);
 }
@@ -591,6 +596,22 @@ static enum table_state table_state(const struct exchange *x)
 	return x->table.complete ? TABLE_COMPLETE : TABLE_INCOMPLETE;
 }
 
+/* Returns whether the first values may still come from a link that is not up
+ * yet. A relayed neighbor may have started together with this daemon, so its
+ * answer does not end the first dials. */
+static bool expects_link(const struct exchange *x, const struct value_setting *t)
+{
+	int64_t limit_ms = (t->answered ? JOIN_MS : START_MS) +
+			   JOIN_ROUND_TRIPS * t->rtt_ms;
+
+	if (x->assured || t->age_ms >= limit_ms)
+		return false;
+	if (x->informed)
+		return t->joining;
+	return t->joining || t->seeking ||
+	       t->age_ms < QUIET_MS + RETRY_ROUND_TRIPS * t->rtt_ms;
+}
+
 struct value_outlook exchange_outlook(const struct step *s,
 				      const struct value_setting *setting)
 {
@@ -615,7 +636,10 @@ struct value_outlook exchange_outlook(const struct step *s,
 	    setting->age_ms <
 		    (awaiting || setting->joining ? START_MS : QUIET_MS))
 		o.exchange = EXCHANGE_STARTING;
-	else if (awaiting && !(x->informed && x->table.complete))
+	else if ((awaiting && !x->informed) ||
+		 (o.company != VALUES_ALONE && expects_link(x, setting)))
+		o.exchange = EXCHANGE_JOINING;
+	else if (awaiting && !x->table.complete)
 		o.exchange = EXCHANGE_RUNNING;
 	return o;
 }

@@ -136,6 +136,7 @@ struct exchange {
 	uint64_t classified, last_bulk, served;
 	bool full;      /* records are being refused for lack of room */
 	bool informed;  /* in this run, a neighbor has sent all that it had */
+	bool assured;   /* and one that is not relayed, so not just in the LAN */
 	size_t owing;   /* links that have had `owes`, including ended ones */
 	int64_t due_ms; /* of the next tick */
 	/* When the arrivals count as over, and the latest time for that. */

@@ -97,7 +97,7 @@ static bool await_copy(struct session *s, const struct file_ref *ref,
 	int64_t deadline_ms = clock_ms() + wait_ms;
 
 	s->file.size = ref->size;
-	while (values_outlook(s->me->values).exchange == EXCHANGE_STARTING &&
+	while (values_outlook(s->me->values).exchange <= EXCHANGE_JOINING &&
 	       clock_ms() < deadline_ms && report(s, &ok))
 		session_wait(s, VALUES_TICK_MS);
 	return content_await_copy(s->me->content, ref, wait_ms, s->waker,

@@ -146,6 +146,7 @@ struct member {
 	bool is_daemon, standby, transient;
 	atomic_bool had_keeper; /* as a neighbor, in this or an earlier run */
 	atomic_bool accepted;   /* a seed accepts the current seeds and keys */
+	atomic_bool online;     /* a seed on another host has sent a list */
 	atomic_bool begun;      /* the node had its EV_START */
 	/* eventfd, written when someone who was dialed has none of our keys:
 	 * main looks whether the key file has other ones (renewal.h) */

@@ -534,6 +534,9 @@ static void pass_on(struct seed_job *j, const struct addr *who, enum err e,
 	} else {
 		ev.list = ev.answered ? &reply->peer_list : NULL;
 	}
+	if (ev.list != NULL && !addr_is_loopback(who) &&
+	    !addr_same_host(who, &ev.list->you))
+		j->seeds->me->online = true;
 	/* The network may have come up, or changed, since the start. */
 	if (ev.list != NULL && addr_is_loopback(&ev.list->you)) {
 		address_outward(j->seeds->me->config, &reply->peer_list.you);

@@ -34,6 +34,7 @@ TEST(a_miss_and_a_list_need_a_table_that_lacks_nothing)
 		{ OUTLOOK(COMPLETE, NONE, ALONE, FAILING), WAITS, WAITS },
 		{ OUTLOOK(COMPLETE, STARTING, CUT_OFF, WORKING), WAITS, WAITS },
 		{ OUTLOOK(COMPLETE, RUNNING, SHARED, WORKING), WAITS, WAITS },
+		{ OUTLOOK(COMPLETE, JOINING, CUT_OFF, WORKING), WAITS, WAITS },
 		{ OUTLOOK(INCOMPLETE, NONE, ALONE, NONE), VALUE_OK, VALUE_OK },
 		{ OUTLOOK(INCOMPLETE, NONE, SINGLE, WORKING), WAITS, WAITS },
 		{ OUTLOOK(INCOMPLETE, DONE, ALONE, FAILING), WAITS, WAITS },
@@ -80,6 +81,46 @@ TEST(a_hit_waits_only_for_the_start_and_is_stale_after_a_refusal)
 	}
 }
 
+TEST(a_read_that_ends_before_the_first_values_warns)
+{
+	static const struct {
+		struct value_outlook o;
+		bool catching_up, warns;
+		int list;
+	} rows[] = {
+		{ OUTLOOK(COMPLETE, STARTING, CUT_OFF, WORKING), false, true,
+		  VALUE_UNKNOWN },
+		{ OUTLOOK(COMPLETE, JOINING, CUT_OFF, WORKING), false, true,
+		  VALUE_OK },
+		{ OUTLOOK(COMPLETE, JOINING, SHARED, WORKING), true, true,
+		  VALUE_UNKNOWN },
+		{ OUTLOOK(COMPLETE, JOINING, CUT_OFF, FAILING), false, true,
+		  VALUE_UNKNOWN },
+		{ OUTLOOK(INCOMPLETE, JOINING, CUT_OFF, WORKING), false, true,
+		  VALUE_UNKNOWN },
+		{ OUTLOOK(COMPLETE, NONE, CUT_OFF, WORKING), false, false,
+		  VALUE_OK },
+		{ OUTLOOK(COMPLETE, DONE, SHARED, WORKING), true, false,
+		  VALUE_OK },
+	};
+
+	ROWS(rows)
+	{
+		struct value_outlook o = rows[i].o;
+		struct value_result r;
+
+		o.catching_up = rows[i].catching_up;
+		assert_int_equal(read_status(&o, VALUE_GET, true, false),
+				 rows[i].warns ? WAITS : VALUE_OK);
+		assert_true(value_judge_read(&o, VALUE_GET, true, true, &r));
+		assert_int_equal(r.status, VALUE_OK);
+		assert_int_equal(*r.reason != '\0', rows[i].warns);
+		assert_true(value_judge_read(&o, VALUE_LIST, false, true, &r));
+		assert_int_equal(r.status, rows[i].list);
+		assert_int_equal(*r.reason != '\0', rows[i].warns);
+	}
+}
+
 TEST(a_write_begins_only_if_something_can_acknowledge_it)
 {
 	static const struct {
@@ -87,6 +128,7 @@ TEST(a_write_begins_only_if_something_can_acknowledge_it)
 		bool may;
 	} rows[] = {
 		{ OUTLOOK(COMPLETE, STARTING, SHARED, WORKING), false },
+		{ OUTLOOK(COMPLETE, JOINING, CUT_OFF, WORKING), true },
 		{ OUTLOOK(INCOMPLETE, NONE, CUT_OFF, WORKING), true },
 		{ OUTLOOK(COMPLETE, NONE, CUT_OFF, NONE), false },
 		{ OUTLOOK(COMPLETE, NONE, SINGLE, NONE), true },

@@ -60,7 +60,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 		refuse(a, c->result);
 	} else if (c->action == VALUE_GET) {
 		a->type = "application/octet-stream";
-		a->stale = c->result.stale;
+		a->stale = value_warning(&c->result) != NULL;
 		buf_add(&a->body, data.at, data.n);
 	} else {
 		buf_fmt(&a->body, "{\"queued\":%s%s%s}\n",
@@ -102,6 +102,7 @@ static bool poll_list(struct http_task *task, struct http_answer *a, bool last)
 			refuse(a, q->call.result);
 			return true;
 		}
+		a->stale = value_warning(&q->call.result) != NULL;
 		listing_begin(&q->listing, q->api->me, q->call.keys);
 		buf_str(&a->body, "{\"values\":[");
 	}

@@ -1,6 +1,7 @@
 #include "engine/member/hub/hub_values.h"
 
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "engine/member/hub/hub_impl.h"
 #include "engine/member/seeds.h"
 
@@ -34,13 +35,15 @@ struct value_outlook hub_value_outlook(struct hub *h, enum disk_state disk)
 	bool single = hub_outlook(h).single;
 	struct value_setting setting = { .company = single ? VALUES_SINGLE
 							   : VALUES_CUT_OFF,
-					 .disk = disk };
+					 .disk = disk,
+					 .rtt_ms = distance_ms(1) };
 	struct value_outlook o;
 
 	mutex_lock(&h->mu);
 	if (single && h->settled && !h->stopping &&
 	    seeds_company(h->me->seeds) == COMPANY_NONE)
 		setting.company = VALUES_ALONE;
+	setting.answered = h->me->online;
 	setting.joining = !h->settled;
 	setting.age_ms = h->started_ms != 0 ? clock_ms() - h->started_ms : 0;
 	o = node_value_outlook(h->node, &setting);

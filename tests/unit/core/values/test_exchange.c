@@ -1,4 +1,6 @@
 /* One daemon, and neighbors whose frames the test writes (R25). */
+#include "core/values/exchange.h"
+
 #include "node_fixture.h"
 #include "records.h"
 
@@ -641,6 +643,62 @@ EXCHANGE_TEST(neither_awaits_nor_counts_a_neighbor_that_does_not_sign)
 	wait_ms(RETRY_MS);
 	assert_int_equal(outlook().exchange, EXCHANGE_DONE);
 	assert_int_equal(outlook().table, TABLE_COMPLETE);
+}
+
+static enum exchange_state state_in(struct value_setting setting)
+{
+	return exchange_outlook(&(struct step){ .n = &f->node->n,
+						.x = f->node->x },
+				&setting)
+		.exchange;
+}
+
+EXCHANGE_TEST(awaits_a_first_link_longer_only_if_the_network_answers)
+{
+	static const struct {
+		struct value_setting setting;
+		enum exchange_state state;
+	} rows[] = {
+		{ { .age_ms = 999 }, EXCHANGE_STARTING },
+		{ { .age_ms = 1000 }, EXCHANGE_NONE },
+		{ { .age_ms = 2999, .joining = true }, EXCHANGE_STARTING },
+		{ { .age_ms = 3000, .joining = true, .seeking = true },
+		  EXCHANGE_NONE },
+		{ { .age_ms = 1000, .answered = true }, EXCHANGE_NONE },
+		{ { .age_ms = 4500, .joining = true, .answered = true },
+		  EXCHANGE_JOINING },
+		{ { .age_ms = 5000, .seeking = true, .rtt_ms = 80 },
+		  EXCHANGE_JOINING },
+		{ { .age_ms = 5000, .answered = true, .rtt_ms = 80 },
+		  EXCHANGE_NONE },
+		{ { .age_ms = 5000, .rtt_ms = 650 }, EXCHANGE_JOINING },
+		{ { .age_ms = 5000, .rtt_ms = 650, .company = VALUES_ALONE },
+		  EXCHANGE_NONE },
+		{ { .age_ms = 30000, .seeking = true, .answered = true,
+		    .rtt_ms = 650 },
+		  EXCHANGE_JOINING },
+		{ { .age_ms = 40000, .seeking = true, .answered = true,
+		    .rtt_ms = 650 },
+		  EXCHANGE_NONE },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(state_in(rows[i].setting), rows[i].state);
+}
+
+EXCHANGE_TEST(a_relayed_neighbor_does_not_end_the_wait_for_the_first_dials)
+{
+	struct value_setting dialing = { .age_ms = 2000, .joining = true };
+
+	meet(0, true);
+	f->node->n.links[0].info.id.addr = addr_relayed((uint8_t[16]){ 1 }, 1);
+	assert_int_equal(outlook().exchange, EXCHANGE_JOINING);
+	answer(0, 1);
+	assert_int_equal(outlook().exchange, EXCHANGE_DONE);
+	assert_int_equal(state_in(dialing), EXCHANGE_JOINING);
+	meet(1, true);
+	answer(1, 1);
+	assert_int_equal(state_in(dialing), EXCHANGE_DONE);
 }
 
 EXCHANGE_TEST(is_complete_with_the_answer_of_a_complete_neighbor)
