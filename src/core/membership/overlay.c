@@ -201,19 +201,24 @@ static void dial_lan(struct step *s, const struct addr_list *lan)
 }
 
 /* A relayed peer takes ten round trips to register, and its address does not
- * depend on the answers. So it dials its last direct neighbors meanwhile. */
+ * depend on the answers. So it dials direct addresses meanwhile. */
+static void dial_early(struct step *s, struct addr a)
+{
+	if (!addr_is_relayed(&a) && candidates_dialed(s) == 0)
+		dial_lan(s, &(struct addr_list){ &a, 1 });
+}
+
 void overlay_start(struct step *s)
 {
 	const struct known *k = &s->m->known;
-	const struct addr *self = &s->n->self.addr;
 
 	overlay_ask_seeds(s, ROUND_JOIN);
-	if (!addr_is_relayed(self))
+	if (!addr_is_relayed(&s->n->self.addr))
 		return;
 	effects_add(s->out, EF_ADDRESS);
-	for (unsigned i = 0; i < k->n && backbone_may_fall_back(s); i++)
-		if (k->v[i].dialed && !addr_is_relayed(&k->v[i].addr))
-			dial_lan(s, &(struct addr_list){ &k->v[i].addr, 1 });
+	for (unsigned i = 0; i < k->n; i++)
+		if (k->v[i].dialed)
+			dial_early(s, k->v[i].addr);
 }
 
 /* While a line was down, the seeds may have removed this peer. */
@@ -253,6 +258,8 @@ void overlay_on_seed(struct step *s, const struct ev_seed *ev)
 		break;
 	case SEED_NAT:
 		switch_address(s, s->m->registration.relayed, false);
+		for (size_t i = 0; i < ev->list->peers.n; i++)
+			dial_early(s, ev->list->peers.v[i]);
 		break;
 	case SEED_LATE:
 		overlay_fill(s);

@@ -617,6 +617,28 @@ TEST(a_relayed_start_dials_its_last_direct_neighbors_before_a_seed_answers)
 	fixture_free(f);
 }
 
+TEST(a_peer_that_becomes_relayed_dials_while_it_registers_again)
+{
+	struct addr listed[] = { relayed_addr(1), number_addr(3), number_addr(4),
+				 number_addr(5) };
+	struct msg_peer_list list = { .you = host_addr(OUTSIDE, 40000),
+				      .peers = { listed, COUNT_OF(listed) },
+				      .relays = true };
+	struct node_options o = { .relayed = relayed_addr(SELF) };
+	struct fixture *f = node_at(host_addr(INSIDE, PORT), 1, o);
+
+	start(f);
+	step(f, &(struct event){ .kind = EV_SEED,
+				 .seed = { .question = ASK_REGISTER,
+					   .answered = true,
+					   .list = &list } });
+	assert_true(addr_equal(&effect_at(f, EF_DIAL, 0)->dial.request.id.addr,
+			       &o.relayed));
+	both_dials_succeed(f);
+	assert_int_equal(backbone_links_counted(&f->node->n), 2);
+	fixture_free(f);
+}
+
 TEST(former_neighbors_that_are_silent_delay_no_other_dial)
 {
 	struct known_peer known[] = { { number_addr(3), true },
