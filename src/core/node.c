@@ -496,7 +496,8 @@ struct value_outlook node_value_outlook(const struct node *n,
 			candidates_dialed(&s) > 0;
 	o = exchange_outlook(&s, &known);
 	o.outage = n->g.outage.state == OUTAGE_CUT_OFF;
-	if (m != NULL)
+	/* Without a neighbor, only the seeds can tell that it is absent. */
+	if (m != NULL && (s.n->up != 0 || setting->company != VALUES_CUT_OFF))
 		strcpy(o.missing, about_split(m->about).name);
 	return o;
 }

@@ -114,8 +114,10 @@ enum write_verdict value_judge_write(const struct value_outlook *o,
 			       : WRITE_WAITS;
 	if (w->committed && (held || o->company == VALUES_ALONE))
 		return WRITE_ACKNOWLEDGED;
+	/* A distant neighbor leaves half of the time to the disk. */
 	if (!held && o->company == VALUES_SHARED &&
-	    w->age_ms < VALUE_PATIENCE_MS)
+	    w->age_ms < VALUE_PATIENCE_MS +
+				(w->age_ms < w->left_ms ? w->far_ms : 0))
 		return WRITE_WAITS;
 	return w->synced ? WRITE_ACKNOWLEDGED : WRITE_NEEDS_SYNC;
 }

@@ -63,6 +63,8 @@ struct pending_write {
 	int64_t age_ms;
 	bool committed; /* before it was merged, and no fsync is required */
 	bool synced;
+	int64_t far_ms;  /* what a distant neighbor needs in addition */
+	int64_t left_ms; /* until the writer gives up */
 };
 
 enum write_verdict { WRITE_WAITS, WRITE_NEEDS_SYNC, WRITE_ACKNOWLEDGED };

@@ -3,6 +3,7 @@
 #include "io/transport/dial.h"
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 
 #include <stdlib.h>
 
@@ -114,8 +115,9 @@ static struct answer *ask(const struct question *q, const struct greeting *g,
 	if (a == NULL)
 		return NULL;
 	for (size_t i = 0; i < n; i++) {
-		int64_t deadline_ms = clock_ms() + ASK_MS;
-		struct dialing d = { g, &v[i], q->waker, ASK_MS, *q->from,
+		int64_t ms = ASK_MS + distance_connect_ms(1);
+		int64_t deadline_ms = clock_ms() + ms;
+		struct dialing d = { g, &v[i], q->waker, ms, *q->from,
 				     .any_key = true, .any_member = true,
 				     .request = q->deaf_run == 0 ? &unlogged
 								 : NULL };

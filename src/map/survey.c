@@ -1,6 +1,7 @@
 #include "map/survey.h"
 
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #define REST_MS 500      /* least time between the starts of rounds */
 #define STALE_MS 5000    /* an older round is not shown */
 #define WAIT_MS 8000
+#define ROUNDS 16 /* round trips: to the seeds, the peers, and through a relay */
 #define END_MS 200 /* wait for workers; only a name lookup takes longer */
 
 /* The daemon that a worker asks next, copied for use without the lock. */
@@ -392,7 +394,7 @@ static bool show(struct picture *p, int64_t now_ms, struct shown *out)
 	out->picture = p;
 	out->took_ms = took_ms;
 	out->age_ms = now_ms - p->begun_ms - took_ms;
-	if (p->begun_ms == 0 || out->age_ms > STALE_MS)
+	if (p->begun_ms == 0 || out->age_ms > STALE_MS + distance_ms(ROUNDS))
 		return false;
 	picture_finish(p);
 	return true;
@@ -420,7 +422,7 @@ void survey_close(struct survey *s)
 
 void survey_wait(struct survey *s, struct shown *out)
 {
-	int64_t deadline_ms = clock_ms() + WAIT_MS;
+	int64_t deadline_ms = clock_ms() + WAIT_MS + distance_ms(ROUNDS);
 
 	mutex_lock(&s->mu);
 	begin_locked(s);

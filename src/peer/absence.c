@@ -2,11 +2,14 @@
 
 #include "io/os/clock.h"
 #include "io/os/pool.h"
+#include "io/transport/distance.h"
 #include "engine/values/machines.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define WAIT_MS 450 /* for a census, from its start */
+#define FAR_MAX_MS 4000 /* added at most, well within the timeout of a scrape */
 #define PERIOD_MIN_MS 5000
 #define PERIOD_MEMBER_MS 60 /* limits the load if all daemons are scraped */
 /* If a census takes longer than WAIT_MS, the request that started it gets the
@@ -30,6 +33,12 @@ struct absence {
 	struct snapshot list;
 };
 
+/* Returns what distance adds to a census: the list, and a search by relay. */
+static int64_t far_ms(void)
+{
+	return MIN(distance_ms(16), FAR_MAX_MS);
+}
+
 /* Returns the minimum time between two censuses. */
 static int64_t period_locked(const struct absence *a) NEEDS(a->mu)
 {
@@ -51,7 +60,7 @@ static void begin_locked(struct absence *a) NEEDS(a->mu)
 static int64_t due_locked(const struct absence *a) NEEDS(a->mu)
 {
 	int64_t earliest_ms = a->counted_ms + period_locked(a);
-	int64_t ahead_ms = a->expected_ms - LEAD_MS;
+	int64_t ahead_ms = a->expected_ms - LEAD_MS - far_ms();
 
 	return ahead_ms >= earliest_ms && ahead_ms < earliest_ms + REPEAT_MS
 		       ? ahead_ms
@@ -122,7 +131,8 @@ static bool ask_locked(struct absence *a) NEEDS(a->mu)
 	}
 	while (a->running && a->counting &&
 	       (!a->valid || age_ms >= 2 * period_ms) &&
-	       cond_wait_until(&a->changed, &a->mu, a->started_ms + WAIT_MS))
+	       cond_wait_until(&a->changed, &a->mu,
+			       a->started_ms + WAIT_MS + far_ms()))
 		continue;
 	return a->valid;
 }

@@ -12,6 +12,7 @@
 #include "io/os/files.h"
 #include "io/os/signals.h"
 #include "io/os/state.h"
+#include "io/transport/distance.h"
 #include "map/map.h"
 #include "engine/member/hub/hub.h"
 #include "engine/member/journal.h"
@@ -34,9 +35,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-#define LEAVE_MS 1200 /* for good-byes; the whole stop takes at most 2 s */
+#define LEAVE_MS 1200 /* for good-byes; in a LAN the stop takes at most 2 s */
+#define FAR_MAX_MS 1000 /* the longest round trip that extends a stop */
 #define TAKE_MS 800   /* of that, until a neighbor has what --send said */
 #define FLUSH_MS 400  /* then stdout has this long to take the rest */
 #define POLL_MS 5     /* how often the stop looks whether all is said */
@@ -472,14 +475,14 @@ static void stop_output(struct peer *p)
 
 int peer_join(struct peer *p)
 {
-	int64_t begun_ms = clock_ms();
+	int64_t begun_ms = clock_ms(), rtt_ms = MIN(distance_ms(1), FAR_MAX_MS);
 	int status;
 
 	http_close(p->http);
 	p->http = NULL;
-	wait_taken(p, begun_ms + TAKE_MS);
-	local_end(p->local, begun_ms + TAKE_MS);
-	runtime_stop(&p->run, begun_ms + LEAVE_MS);
+	wait_taken(p, begun_ms + TAKE_MS + rtt_ms);
+	local_end(p->local, begun_ms + TAKE_MS + rtt_ms);
+	runtime_stop(&p->run, begun_ms + LEAVE_MS + 4 * rtt_ms);
 	stop_output(p);
 	runtime_end_checkpoint(&p->run);
 	hooks_wait(p->hooks);

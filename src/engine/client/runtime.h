@@ -16,9 +16,10 @@
 
 #include "engine/client/endpoint.h"
 #include "engine/client/resume.h"
+#include "io/transport/distance.h"
 
 #define RUNTIME_FDS (ENDPOINT_FDS + 1)
-#define RUNTIME_LEAVE_MS 1000 /* for a member to leave */
+#define RUNTIME_LEAVE_MS (1000 + distance_ms(3)) /* for a member to leave */
 
 /* The pointers outlive the runtime. All functions but `notify` may be NULL. */
 struct runtime_options {

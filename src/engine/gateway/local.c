@@ -8,6 +8,7 @@
 #include "io/os/clock.h"
 #include "io/os/clofork.h"
 #include "io/os/pool.h"
+#include "io/transport/distance.h"
 #include "engine/member/seeds.h"
 
 #include <errno.h>
@@ -127,12 +128,13 @@ static void look_at_member(struct local *l)
 		alone && w.found_none && seeds_trouble(h->me->seeds) == NULL
 			? w.alone_ms
 			: w.linked_ms;
-	h->cut_off = w.alone_ms >= CUT_OFF_MS;
+	h->cut_off = w.alone_ms >= CUT_OFF_MS + distance_ms(DISTANCE_JOIN);
 	h->ready = alone || h->now.told || w.linked_ms >= TELL_MS;
 	if (l->end_ms != 0)
 		h->acks.awaited = h->acks.given;
 	h->journal = acks_step(&h->acks, h->me, &h->now,
-			       l->end_ms != 0 ? ENDING_MS : ACKS_PATIENCE_MS);
+			       l->end_ms != 0 ? ENDING_MS + distance_ms(1)
+					      : ACKS_PATIENCE_MS);
 	h->may_publish = l->end_ms == 0 &&
 			 (alone || (h->ready && h->now.linked)) && has_room(l);
 }

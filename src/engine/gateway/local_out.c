@@ -280,10 +280,19 @@ static void stream(struct host *h, struct guest *g)
 	g->held = !g->more && c->place < h->now.end;
 }
 
+/* Returns whether the client is due a receipt. A second one takes back `queued`
+ * if the neighbor was only slow. */
+static bool is_receipt_due(const struct host *h, const struct guest *g)
+{
+	if (g->confirmed < g->given)
+		return g->confirmed < h->acks.safe;
+	return g->queued && g->given <= h->now.taken && !h->now.outage;
+}
+
 void guest_feed(struct host *h, struct guest *g)
 {
 	framed_flush(&g->conn);
-	if (g->confirmed < g->given && g->confirmed < h->acks.safe) {
+	if (is_receipt_due(h, g)) {
 		struct msg_receipt m = { .state = RECEIPT_TAKEN,
 					 .queued =
 						 h->acks.safe > h->now.taken &&
@@ -292,6 +301,7 @@ void guest_feed(struct host *h, struct guest *g)
 
 		g->confirmed = h->acks.safe;
 		m.queued |= h->now.outage && !m.unsaved;
+		g->queued = m.queued;
 		m.clock_off = hub_clock_is_off(h->me->hub);
 		/* After a new incarnation (R24), confirm the old run too. */
 		if (g->run.incarnation != h->now.self.incarnation)

@@ -6,6 +6,7 @@
 #include "engine/hooks/survivors.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "io/transport/distance.h"
 #include "engine/member/hub/hub_journal.h"
 #include "engine/member/journal.h"
 #include "engine/member/message_log.h"
@@ -177,7 +178,9 @@ static void catch_up(struct hook_feed *f)
 			       now_ms - p.linked_ms >= BACKLOG_WAIT_MS;
 		wait = !f->caught_up;
 	} else {
-		wait = !p.settled && now_ms - f->opened_ms < LINK_WAIT_MS;
+		wait = !p.settled &&
+		       now_ms - f->opened_ms <
+			       LINK_WAIT_MS + distance_ms(DISTANCE_JOIN);
 	}
 	if (!f->collecting)
 		return;

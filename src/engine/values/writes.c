@@ -4,6 +4,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/user.h"
+#include "io/transport/distance.h"
 #include "engine/member/hub/hub.h"
 
 #include <stdlib.h>
@@ -258,13 +259,13 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	values_wake(v);
 }
 
-static bool is_acknowledged(struct value_write *w)
+static bool is_acknowledged(struct value_write *w, int64_t left_ms)
 {
 	struct values *v = w->values;
 	struct pending_write pending = {
 		w->serial, clock_ms() - w->merged_ms,
 		w->committed && v->me->config->store.sync_ms != 0,
-		v->synced >= w->serial
+		v->synced >= w->serial, distance_ms(DISTANCE_ACK), left_ms
 	};
 	struct value_outlook o = values_outlook(v);
 	enum write_verdict verdict =
@@ -309,7 +310,8 @@ bool write_poll(struct value_call *c, bool expired, struct buf *stamps)
 	w->abandoned = expired && stage == STAGE_COMMITTING;
 	mutex_unlock(&v->mu);
 	if (stage == STAGE_FAILED ||
-	    (stage == STAGE_MERGED && is_acknowledged(w)))
+	    (stage == STAGE_MERGED &&
+	     is_acknowledged(w, expired ? 0 : clock_left(c->deadline_ms))))
 		c->result = w->result;
 	else if (expired)
 		c->result = explain_timeout(v, stage);

@@ -6,6 +6,10 @@
 
 #include "config/config.h"
 
+#define DISTANCE_JOIN 25 /* round trips of a start behind NAT, at most */
+/* For an acknowledgement, which may pass a relay and lose a packet. */
+#define DISTANCE_ACK 6
+
 /* Records the round trip that the local daemon reports. */
 void distance_note(int64_t rtt_ms);
 /* Records the latest round trip to a seed, or with 0 that it is unreachable. */

@@ -7,6 +7,7 @@
 #include "io/transport/dial.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
+#include "io/transport/distance.h"
 #include "engine/roster/snapshot.h"
 
 #include <poll.h>
@@ -281,7 +282,7 @@ static void look_at_daemon(struct findings *f, const struct snapshot_options *o,
 	    deadline_ms < f->started_ms + SWITCH_MS)
 		deadline_ms = f->started_ms + SWITCH_MS;
 	while (list->certain && !lists_daemon(list, f) &&
-	       clock_ms() < deadline_ms) {
+	       clock_ms() < deadline_ms + distance_ms(TALK_ROUNDS)) {
 		(void)poll(NULL, 0, JOIN_POLL_MS);
 		snapshot_free(list);
 		(void)take_list(list, *o);
@@ -358,6 +359,11 @@ void doctor_look_at_members(struct findings *f, const struct config *c,
 
 	if (take_list(&list, o) && !addr_is_none(&f->daemon))
 		look_at_daemon(f, &o, &list);
+	if (!list.certain)
+		findings_add(f, FINDING_NOTE, "members", NULL,
+			     "%s checked, because too few seeds gave a "
+			     "complete list in time",
+			     list.count > 0 ? "not all are" : "not");
 	if (snapshot_find(&list, &f->daemon) != NULL)
 		look_at_neighbors(f, &o, &list);
 	if (list.count > 0) {

@@ -3,6 +3,7 @@
 #include "io/net/lookup.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
+#include "io/transport/distance.h"
 #include "engine/member/hub/hub.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
@@ -17,7 +18,8 @@ static bool awaits_audit(const struct peer *p)
 {
 	return !p->run.attached &&
 	       (p->options->ordered || p->options->since_last) &&
-	       clock_ms() < p->run.member.started_ms + AUDIT_MS &&
+	       clock_ms() < p->run.member.started_ms + AUDIT_MS +
+				    distance_ms(DISTANCE_JOIN) &&
 	       hub_stats(p->run.member.hub).auditing;
 }
 

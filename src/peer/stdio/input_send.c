@@ -3,6 +3,10 @@
 #include "base/commands.h"
 #include "peer/stdio/arguments.h"
 #include "peer/stdio/input_impl.h"
+#include "io/transport/distance.h"
+
+#include <poll.h>
+#include <sys/param.h>
 
 #define COUNT_REST_BYTES                                     \
 	(64 * 1048576) /* read only to say what was not sent \
@@ -127,6 +131,19 @@ int status_of(struct input *in, enum err e)
 		       : EXIT_DONE;
 }
 
+/* The daemon queues a message after a fixed time, because it does not know how
+ * long a client waits. A distant neighbor may still be about to answer. */
+static void await_distant_neighbor(struct input *in)
+{
+	struct endpoint *net = in->peer->run.endpoint;
+	int64_t until_ms = clock_ms() + MIN(distance_ms(DISTANCE_ACK),
+					    in->peer->options->wait_ms / 2);
+
+	while (clock_ms() < until_ms && !in->stopped &&
+	       endpoint_balance(net).queued)
+		(void)poll(NULL, 0, ROOM_MS);
+}
+
 void run_send(struct input *in)
 {
 	struct endpoint *net = in->peer->run.endpoint;
@@ -149,6 +166,8 @@ void run_send(struct input *in)
 		e = endpoint_flush(net, no_deadline);
 	else if (e == ERR_OK && endpoint_is_linked(net))
 		(void)!endpoint_flush(net, no_deadline);
+	if (e == ERR_OK)
+		await_distant_neighbor(in);
 	explain(in, e);
 	atomic_store(&in->sent, true);
 	if (e != ERR_OK || in->broken || !in->peer->options->receive)

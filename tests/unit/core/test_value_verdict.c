@@ -190,12 +190,38 @@ TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
 		struct pending_write w = { 5,
 					   VALUE_PATIENCE_MS - !(facts & OLD),
 					   (facts & COMMITTED) != 0,
-					   (facts & SYNCED) != 0 };
+					   .synced = (facts & SYNCED) != 0 };
 		struct value_result r = { VALUE_OK };
 
 		assert_int_equal(value_judge_write(&o, &w, &r),
 				 rows[i].verdict);
 		assert_int_equal(r.queued, rows[i].queued);
 		assert_int_equal(r.unsaved, o.disk == DISK_FAILING);
+	}
+}
+
+TEST(a_distant_neighbor_gets_longer_but_leaves_time_for_the_disk)
+{
+	static const struct {
+		int64_t age_ms, left_ms;
+		enum write_verdict verdict;
+	} rows[] = {
+		{ 999, 1, WRITE_WAITS },
+		{ 1000, 1000, WRITE_NEEDS_SYNC },
+		{ 1000, 1001, WRITE_WAITS },
+		{ 3999, 9000, WRITE_WAITS },
+		{ 4000, 9000, WRITE_NEEDS_SYNC },
+	};
+
+	ROWS(rows)
+	{
+		struct value_outlook o = { .company = VALUES_SHARED,
+					   .disk = DISK_WORKING };
+		struct pending_write w = { 1, rows[i].age_ms, .far_ms = 3000,
+					   .left_ms = rows[i].left_ms };
+		struct value_result r = { VALUE_OK };
+
+		assert_int_equal(value_judge_write(&o, &w, &r),
+				 rows[i].verdict);
 	}
 }

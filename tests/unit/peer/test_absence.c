@@ -2,6 +2,7 @@
 #include "test.h"
 
 #include "io/os/thread.h"
+#include "io/transport/distance.h"
 #include "peer/absence.h"
 #include "engine/values/machines.h"
 
@@ -165,4 +166,18 @@ TEST_WITH(only_the_first_census_gives_up_on_slow_seeds, begin, end)
 	pass(60);
 	assert_int_equal(ask(), 2);
 	assert_true(patient);
+}
+
+TEST_WITH(a_distant_daemon_counts_earlier_before_a_scrape, begin, end)
+{
+	distance_note(650);
+	assert_int_equal(ask(), 1);
+	pass(60);
+	assert_int_equal(ask(), 2);
+	pass(54);
+	for (int i = 0; censuses < 3; i++) {
+		assert_true(i < 30000);
+		(void)poll(NULL, 0, POLL_MS);
+	}
+	distance_note(0);
 }

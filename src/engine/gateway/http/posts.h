@@ -7,6 +7,8 @@
 #include "io/os/pool.h"
 #include "engine/member/publisher.h"
 
+#define POST_WAIT_MS 10000
+
 enum post_state {
 	POST_WAITING,
 	POST_PUBLISHING, /* the worker reads it */

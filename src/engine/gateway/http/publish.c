@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WAIT_MS 10000
-
 struct request {
 	struct http_task task; /* must be first */
 	struct api *api;
@@ -78,7 +76,7 @@ static void start(struct api *api, const struct line *line,
 		return;
 	}
 	*r = (struct request){
-		{ poll_request, release }, api, post, clock_ms() + WAIT_MS
+		{ poll_request, release }, api, post, clock_ms() + POST_WAIT_MS
 	};
 	api->requests++;
 	a->task = &r->task;
