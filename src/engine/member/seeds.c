@@ -487,6 +487,19 @@ static void note_report(const struct seed_job *j, enum err e,
 			      : err_text(e));
 }
 
+/* After the leave: a Register that is still queued is not made, and one that
+ * was under way is taken back. */
+static bool is_leaving(struct seeds *s, struct identity *self)
+{
+	bool leaving;
+
+	mutex_lock(&s->mu);
+	leaving = s->leaving;
+	*self = s->self;
+	mutex_unlock(&s->mu);
+	return leaving;
+}
+
 static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 		       const struct message *reply)
 {
@@ -494,7 +507,10 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 	bool registered = e == ERR_OK && j->question == ASK_REGISTER;
 	bool news = note_answer(j->seeds, &j->seed, e == ERR_OK,
 				registered ? &reply->peer_list : NULL);
+	struct identity self;
 
+	if (e == ERR_STOPPED)
+		return;
 	if (e != ERR_OK)
 		log_event(log, news ? LOG_WARN : LOG_INFO, KIND_WARNING,
 			  WAY_NONE, "seed", who, "%s does not answer: %s",
@@ -502,7 +518,7 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 	else if (reply->type == MSG_DEATH_REPLY)
 		log_event(log, LOG_INFO, KIND_DEATH, WAY_IN, "Death Reply", who,
 			  "%s", death_verdict_name(reply->death_reply.verdict));
-	else if (reply->peer_list.registered)
+	else if (reply->peer_list.registered && !is_leaving(j->seeds, &self))
 		log_verdict(j, who, &reply->peer_list);
 	else
 		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
@@ -594,19 +610,6 @@ static void say_leave(struct seeds *s, const struct standing *l,
 					       .has_lease = l->held,
 					       .lease = l->value };
 	submit(s->pools[QUESTIONS], j);
-}
-
-/* After the leave: a Register that is still queued is not made, and one that
- * was under way is taken back. */
-static bool is_leaving(struct seeds *s, struct identity *self)
-{
-	bool leaving;
-
-	mutex_lock(&s->mu);
-	leaving = s->leaving;
-	*self = s->self;
-	mutex_unlock(&s->mu);
-	return leaving;
 }
 
 void seeds_withdraw(struct seeds *s, const struct identity *self)

@@ -6,6 +6,7 @@
 #include "io/log/evidence.h"
 #include "io/net/sock.h"
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "engine/member/detail.h"
 #include "engine/member/dialer.h"
 #include "engine/member/message_log.h"
@@ -15,6 +16,8 @@
 
 #include <string.h>
 #include <sys/eventfd.h>
+
+#define DISTANT_MS 100 /* a round trip; a relayed Register takes ten */
 
 /* --- work after the lock ---------------------------------------------- */
 
@@ -374,14 +377,19 @@ static void keep_found_locked(struct hub *h, const struct effect *e)
 	cond_broadcast(&h->changed);
 }
 
-static void log_address(struct log *log, const struct addr *a)
+/* A peer that may relay needs no help with a translated address. */
+static void log_address(const struct member *me, const struct addr *a)
 {
+	bool warns = !config_may_relay(me->config);
+	struct log *log = me->log;
+
 	if (addr_is_relayed(a))
 		log_event(log, LOG_INFO, KIND_START, WAY_NONE, "address", a,
 			  "relayed: others reach this peer through the seeds");
 	else
-		log_event(log, LOG_WARN, KIND_WARNING, WAY_NONE, "address", a,
-			  "this is how a seed sees this peer");
+		log_event(log, warns ? LOG_WARN : LOG_INFO,
+			  warns ? KIND_WARNING : KIND_START, WAY_NONE,
+			  "address", a, "this is how a seed sees this peer");
 }
 
 static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
@@ -401,12 +409,14 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 		h->settled = true;
 		cond_broadcast(&h->changed);
 	} else if (e->kind == EF_ADDRESS) {
-		log_address(log, &node_self(h->node)->addr);
+		log_address(h->me, &node_self(h->node)->addr);
 	} else if (e->kind == EF_JOINED) {
 		bool none = e->joined.answered == 0;
+		/* Distant seeds need longer than a round. */
+		bool warns = none && distance_ms(1) < DISTANT_MS;
 
-		log_event(log, none ? LOG_WARN : LOG_INFO,
-			  none ? KIND_WARNING : KIND_START, WAY_NONE,
+		log_event(log, warns ? LOG_WARN : LOG_INFO,
+			  warns ? KIND_WARNING : KIND_START, WAY_NONE,
 			  "registered", NULL,
 			  "%u of %u seeds answered (a majority is %u), "
 			  "%zu peer%s to dial%s",
