@@ -9,11 +9,6 @@ from routers import all_answer, shops
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
 
-def start_relayed(till):
-    till.up()
-    wait_until(lambda: "\nrelayed 1\n" in till.file("state/memory"), 40, "it is relayed")
-
-
 def test_the_first_read_is_current_although_the_router_has_to_be_discovered(net):
     with shops(net, 1, 1) as (network, servers, (till,)):
         servers[0].prepare("put", "price", "1")
@@ -30,7 +25,8 @@ def test_the_first_read_is_current_although_the_router_has_to_be_discovered(net)
 
 def test_a_restart_is_relayed_at_once_and_direct_when_the_port_is_open(net):
     with shops(net, 1, 1) as (network, servers, (till,)):
-        start_relayed(till)
+        till.up()
+        wait_until(till.is_relayed, 40)
         wait_until(lambda: "\ndialed " in till.file("state/memory"), 40, "it has a neighbor")
         till.down()
         servers[0].prepare("put", "price", "2")
@@ -51,7 +47,8 @@ def test_a_restart_is_relayed_at_once_and_direct_when_the_port_is_open(net):
 def test_a_server_fetches_an_upload_from_a_machine_without_a_record(net):
     with shops(net, 1, 1) as (_, _, (laptop,)):
         laptop.configure({"peer.remember": "no"})
-        start_relayed(laptop)
+        laptop.up()
+        wait_until(laptop.is_relayed, 40)
         wait_until(lambda: laptop.status()["neighbors"] >= 2, 40)
         (laptop.directory / "data").write_bytes(bytes(100000))
         done = laptop.run("upload", "data", "data", "--wait=6")  # others are asked after 8 s
