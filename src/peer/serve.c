@@ -9,6 +9,8 @@
 #include "io/os/complain.h"
 #include "io/os/signals.h"
 #include "io/os/spawn.h"
+#include "engine/member/hub/hub.h"
+#include "io/transport/distance.h"
 #include "peer/chatter.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/remote.h"
@@ -23,6 +25,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#define SLOW_PING_MS 50
 #define SHORTAGE_MS 100 /* the pause after a failed poll */
 
 static struct given given;
@@ -76,6 +79,22 @@ static int watched_output(const struct peer *p)
 	return p->options->receive ? output_fd(p->output) : -1;
 }
 
+/* A daemon rarely connects to a seed, so only its pings show that its line has
+ * become long. They also measure stalls, so they give just a hint, with which a
+ * command waits long enough to measure for itself. */
+static void note_slow_pings(struct hub *hub)
+{
+	struct neighbor v[LINK_SLOTS];
+	int64_t least_ms = INT64_MAX;
+
+	for (size_t i = hub_neighbors(hub, v); i-- > 0;)
+		if (!addr_is_relayed(&v[i].id.addr) && v[i].rtt_ms < least_ms)
+			least_ms = v[i].rtt_ms;
+	distance_note(least_ms != INT64_MAX && least_ms >= SLOW_PING_MS
+			      ? 2 * SLOW_PING_MS
+			      : 0);
+}
+
 /* A daemon restores its marker, and a client feeds the watchdog in place of a
  * member's thread. Returns how long until the next time. */
 static int keep_alive(struct peer *p, struct heartbeat *beat, int64_t *mark_ms)
@@ -88,6 +107,7 @@ static int keep_alive(struct peer *p, struct heartbeat *beat, int64_t *mark_ms)
 		return -1;
 	if (clock_ms() >= *mark_ms) {
 		(void)marker_write(&p->profile, p->run.member.config);
+		note_slow_pings(p->run.member.hub);
 		*mark_ms = clock_ms() + MARKER_WAIT_MS;
 	}
 	return clock_left(*mark_ms);

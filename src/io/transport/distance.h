@@ -7,10 +7,10 @@
 #include "config/config.h"
 
 #define DISTANCE_JOIN 25 /* round trips of a start behind NAT, at most */
-/* For an acknowledgement, which may pass a relay and lose a packet. */
-#define DISTANCE_ACK 6
+/* For an acknowledgement: TCP's slow start, and a lost packet. */
+#define DISTANCE_ACK 8
 
-/* Records the round trip that the local daemon reports. */
+/* Records an estimate, such as that of the local daemon. */
 void distance_note(int64_t rtt_ms);
 /* Records the latest round trip to a seed, or with 0 that it is unreachable. */
 void distance_note_seed(const struct config_seed *seed, int64_t rtt_ms);

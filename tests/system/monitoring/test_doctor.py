@@ -254,3 +254,9 @@ def test_doctor_recovers_once_the_hook_has_succeeded_for_each_member(net, seed, 
     second.up()
     host.wait_status(member_hook_failed=0)
     assert problems(host, "hook") == []
+
+
+def test_it_says_that_it_skips_the_members_without_a_list(net):
+    net.set_up(1)
+    done = net.run(PEER, "-c", str(net.config), "--doctor")
+    assert b"note   members: not checked, because too few seeds" in done.stdout

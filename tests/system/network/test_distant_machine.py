@@ -1,4 +1,4 @@
-"""A machine whose round trip to the servers exceeds every fixed limit of a second."""
+"""Machines whose round trip to the servers exceeds the time limits for a LAN."""
 
 import os
 
@@ -7,12 +7,12 @@ import pytest
 from net import wait_until
 from routers import shops
 
-pytestmark = [pytest.mark.slow, pytest.mark.hosts]
+pytestmark = [pytest.mark.slow, pytest.mark.hosts,
+              pytest.mark.skipif(not os.access("/dev/net/tun", os.R_OK | os.W_OK),
+                                 reason="needs /dev/net/tun")]
 
 
 def test_slow_is_not_reported_as_absent_queued_or_dead(net):
-    if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
-        pytest.skip("needs /dev/net/tun")
     with shops(net, 1, 0) as (network, servers, _):
         servers[0].prepare("put", "greeting", "hello")
         edge = bad_days_fleet.Machine(net, network, len(servers), "edge")
@@ -35,3 +35,15 @@ def test_slow_is_not_reported_as_absent_queued_or_dead(net):
         edge.down()
         wait_until(lambda: b"edge" in follower.out(), 30)
         assert b"  left  edge" in follower.out()
+
+
+def test_a_shop_notices_that_its_line_has_become_long(net):
+    with shops(net, 1, 1) as (network, _, (till,)):
+        till.configure({"liveness.interval": "1s"})
+        till.up()
+        wait_until(lambda: till.is_relayed() and till.status()["neighbors"] == 3, 40)
+        network.delay_line(till.number, 250, loss_percent=0)
+        wait_until(lambda: not till.run("members", "--all").stderr, 30, "a complete list")
+        traced = till.run("trace", "x")
+        assert (traced.returncode, traced.stderr) == (0, b"")
+        assert traced.stdout.startswith(b"4 of 4 peers have it")
