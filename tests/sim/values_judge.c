@@ -58,7 +58,8 @@ static void judge_write(struct sim *s, uint32_t number,
 {
 	struct write *w = &s->replicas.writes[number];
 	struct pending_write pending = { w->serial, sim_now(s) - w->merged_ms,
-					 o->disk == DISK_WORKING, false, 0 };
+					 .committed = o->disk == DISK_WORKING,
+					 .left_ms = INT32_MAX };
 	struct value_result r = { VALUE_OK };
 	enum write_verdict verdict = value_judge_write(o, &pending, &r);
 
