@@ -1,6 +1,6 @@
 #include "engine/gateway/local.h"
 
-#include "engine/gateway/descriptors.h"
+#include "io/os/descriptors.h"
 #include "engine/gateway/local_impl.h"
 #include "engine/gateway/readers.h"
 #include "io/net/sock.h"

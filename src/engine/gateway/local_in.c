@@ -2,7 +2,7 @@
  * questions about messages. */
 #include "engine/gateway/local_impl.h"
 
-#include "engine/gateway/descriptors.h"
+#include "io/os/descriptors.h"
 #include "engine/gateway/local.h"
 #include "io/os/clock.h"
 #include "io/transport/distance.h"

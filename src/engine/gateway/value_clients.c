@@ -1,6 +1,6 @@
 #include "engine/gateway/value_clients.h"
 
-#include "engine/gateway/descriptors.h"
+#include "io/os/descriptors.h"
 #include "engine/gateway/file_requests.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"

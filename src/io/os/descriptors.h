@@ -1,6 +1,6 @@
 /* Keeps clients from using up the descriptors of a daemon. Any thread. */
-#ifndef GATEWAY_DESCRIPTORS_H
-#define GATEWAY_DESCRIPTORS_H
+#ifndef IO_DESCRIPTORS_H
+#define IO_DESCRIPTORS_H
 
 #include <stdbool.h>
 
@@ -8,7 +8,7 @@
  * kind connects. Each kind leaves room for the next, and the last leaves room
  * for hooks, links and files. */
 enum descriptor_share {
-	SHARE_IDLE = 2,    /* a connection between two requests for values */
+	SHARE_IDLE = 2,    /* a connection between two requests or queries */
 	SHARE_LIMITED = 3, /* a user who may only read some values */
 	SHARE_READER = 5,
 	SHARE_PUBLISHER = 6,

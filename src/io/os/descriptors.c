@@ -1,4 +1,4 @@
-#include "engine/gateway/descriptors.h"
+#include "io/os/descriptors.h"
 
 #include <sys/resource.h>
 
