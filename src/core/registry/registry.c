@@ -8,7 +8,7 @@
  * Chance and order come from the dense array only, never from addresses in
  * memory. Memory: 88 bytes an entry, its name and tags, 4 to 5 in the array, 11
  * to 21 in the index; it is kept for reuse until registry_free. Each host off
- * loopback takes 28 and 11 to 21 bytes more.
+ * loopback, and each name, takes 28 and 11 to 21 bytes more.
  */
 #include "core/registry/registry.h"
 
@@ -267,6 +267,50 @@ static bool host_is_full(const struct registry *r, const struct addr *a)
 	       host_at(r, number)->count >= r->config.per_host_max;
 }
 
+/* --- names ------------------------------------------------------------ */
+
+/* Names are counted like hosts, under a multicast address, which no entry has. */
+static struct addr name_key(const char *about)
+{
+	struct addr key = { .family = ADDR_V6, .ip = { 0xff } };
+
+	memcpy(key.ip + 1, hash_of(about, strcspn(about, " ")).b, 7);
+	return key;
+}
+
+/* Replaces the entry's name and tags, and takes over `about`, which may be NULL.
+ * Without memory it has none. */
+static void set_about(struct registry *r, struct entry *e, char *about)
+{
+	struct addr key;
+
+	if (e->about != NULL) {
+		key = name_key(e->about);
+		host_drop(r, &key);
+		free(e->about);
+	}
+	e->about = about;
+	if (about == NULL)
+		return;
+	key = name_key(about);
+	if (!host_add(r, &key)) {
+		free(about);
+		e->about = NULL;
+	}
+}
+
+bool registry_is_unique(const struct registry *r, const struct addr *a,
+			const char *about)
+{
+	const struct entry *e = entry_find(r, a);
+	bool own = e && e->about && about_compare_names(e->about, about) == 0;
+	struct addr key = name_key(about);
+	uint32_t number = host_find(r, &key);
+
+	return strcspn(about, " ") > 0 &&
+	       (number == INDEX_NONE || host_at(r, number)->count == own);
+}
+
 /* --- the three groups ------------------------------------------------- */
 
 static enum group entry_group(const struct registry *r, const struct entry *e)
@@ -453,7 +497,7 @@ static void entry_delete(struct registry *r, struct entry *e,
 
 	note_change(r, e, why);
 	clear_recovered(r, e);
-	free(e->about);
+	set_about(r, e, NULL);
 	check_stop(r, e);
 	lease_stop(r, e);
 	entry_move(r, e, GROUP_HIDDEN);
@@ -526,8 +570,7 @@ enum err registry_put(struct registry *r, const struct identity *id,
 	if (!same) {
 		check_stop(r, e);
 		e->answered_ms = NEVER_MS;
-		free(e->about);
-		e->about = NULL;
+		set_about(r, e, NULL);
 		note_change(r, e, MEMBER_LISTED);
 	}
 	if (!same || entry_group(r, e) == GROUP_LAPSED)
@@ -545,7 +588,7 @@ enum err registry_put_about(struct registry *r, const struct identity *id,
 	struct entry *e = err == ERR_OK && copy ? entry_of_run(r, id) : NULL;
 
 	if (e && !e->about)
-		e->about = copy;
+		set_about(r, e, copy);
 	else
 		free(copy);
 	return err;
@@ -559,7 +602,7 @@ bool registry_recover(struct registry *r, const struct member_record *m,
 	struct entry *e = entry_of_run(r, &m->id);
 
 	if (e && e->recovered && !e->about && about) {
-		e->about = strndup(about, ABOUT_MAX);
+		set_about(r, e, strndup(about, ABOUT_MAX));
 		note_change(r, e, MEMBER_LISTED);
 	}
 	if (entry_find(r, &m->id.addr) ||

@@ -113,6 +113,9 @@ size_t registry_sample(struct registry *r, const struct addr *asker,
  * Returns its new length. Takes O(relayed entries) if the sample has any. */
 size_t registry_favor_direct(struct registry *r, const struct addr *asker,
 			     bool relays, struct addr *v, size_t n);
+/* Returns whether `about` has a name, and no entry at another address has it. */
+bool registry_is_unique(const struct registry *r, const struct addr *a,
+			const char *about);
 /* All known, hidden ones included. */
 size_t registry_count(const struct registry *r);
 /* The next ones of all, up to max; *cursor is 0 at first. Between the calls the

@@ -38,6 +38,7 @@ struct standing {
 	bool asked;  /* it has answered a Register, */
 	bool listed; /* said that it lists me, */
 	bool alone;  /* and nobody else */
+	int64_t shared_until_ms; /* see seeds_name_is_shared */
 	bool held;
 	enum join_verdict verdict; /* of the last Register, */
 	enum err error;            /* and how that ended */
@@ -182,6 +183,18 @@ bool seeds_reach_me(struct seeds *s, struct addr *seen_as)
 	return asked > 0 && listed == asked;
 }
 
+bool seeds_name_is_shared(struct seeds *s)
+{
+	int64_t now_ms = clock_ms();
+	bool shared = false;
+
+	mutex_lock(&s->mu);
+	for (size_t i = 0; i < s->count; i++)
+		shared |= now_ms < s->standings[i].shared_until_ms;
+	mutex_unlock(&s->mu);
+	return shared;
+}
+
 const char *seeds_trouble(struct seeds *s)
 {
 	static _Thread_local char why[80];
@@ -231,6 +244,9 @@ static bool note_answer(struct seeds *s, const struct config_seed *seed,
 		l->asked = true;
 		l->listed = list->reachable;
 		l->alone = list->count <= 1;
+		l->shared_until_ms =
+			list->unique ? 0
+				     : clock_ms() + 2 * (int64_t)list->period_ms;
 	}
 	/* Zero means "none given": an older one stays good (R2). */
 	if (l != NULL && list != NULL &&

@@ -606,3 +606,33 @@ TEST(samples_have_four_direct_addresses_and_no_others_for_older_askers)
 	}
 	registry_free(r);
 }
+
+static void put_named(struct registry *r, struct identity id, const char *about)
+{
+	assert_int_equal(registry_put_about(r, &id, &(struct hash){ 0 }, about, 0),
+			 ERR_OK);
+}
+
+TEST(a_name_is_unique_while_no_other_address_has_it)
+{
+	struct registry *r = registry_of(10);
+	struct identity office = run(1, 1), clone = run(2, 1);
+	struct member_record recovered = { run(3, 1), .about = "office" };
+
+	assert_true(registry_is_unique(r, &office.addr, "office"));
+	put_named(r, office, "office role=a");
+	put_named(r, run(4, 1), "office2");
+	assert_true(registry_is_unique(r, &office.addr, "office role=a"));
+	assert_false(registry_is_unique(r, &clone.addr, "office"));
+	assert_false(registry_is_unique(r, &clone.addr, " role=a"));
+	put_named(r, clone, "office role=b");
+	assert_false(registry_is_unique(r, &office.addr, "office role=a"));
+	put_named(r, run(2, 2), "depot");
+	assert_true(registry_is_unique(r, &office.addr, "office"));
+	assert_false(registry_is_unique(r, &clone.addr, "office"));
+	assert_true(registry_recover(r, &recovered, 0));
+	assert_false(registry_is_unique(r, &office.addr, "office"));
+	assert_true(registry_remove(r, &recovered.id));
+	assert_true(registry_is_unique(r, &office.addr, "office"));
+	registry_free(r);
+}
