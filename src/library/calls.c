@@ -4,7 +4,9 @@
 #include "engine/gateway/rpc_request.h"
 #include "io/admin/control.h"
 #include "io/os/clock.h"
+#include "library/ask.h"
 #include "library/failure.h"
+#include "library/lifecycle.h"
 #include "library/results.h"
 #include "library/task.h"
 
@@ -89,13 +91,18 @@ static void add_selection(struct draft *d, const struct seedpeer_selection *s)
 	add_number(d, "expect", s->expect, "");
 }
 
+static void draft_end(struct draft *d)
+{
+	refuse(d, EINVAL, rpc_request_check(&d->parsed));
+	if (buf_text(&d->text) == NULL)
+		refuse(d, ENOMEM, err_text(ERR_NOMEM));
+}
+
 static int draft_launch(struct draft *d, seedpeer_task **task)
 {
 	int rc;
 
-	refuse(d, EINVAL, rpc_request_check(&d->parsed));
-	if (buf_text(&d->text) == NULL)
-		refuse(d, ENOMEM, err_text(ERR_NOMEM));
+	draft_end(d);
 	rc = task_begin_call(d->peer, d->text.data, d->timeout_ms, d->rc, task);
 	buf_free(&d->text);
 	return rc;
@@ -210,12 +217,10 @@ int seedpeer_finish_sender(seedpeer_task *task, uint64_t *number)
 			json);
 }
 
-int seedpeer_finish_results(seedpeer_task *task, seedpeer_result_taker *take,
-			    void *ctx)
+static int take_results(int rc, char *json, seedpeer_result_taker *take,
+			void *ctx)
 {
 	struct buf summary = { 0 };
-	char *json;
-	int rc = seedpeer_finish(task, &json);
 	bool ok = false;
 	bool good = json != NULL &&
 		    results_read_members(json, take, ctx, &ok, &summary);
@@ -224,6 +229,15 @@ int seedpeer_finish_results(seedpeer_task *task, seedpeer_result_taker *take,
 		rc = failure(ok ? 0 : EREMOTEIO, "%s", summary.data);
 	buf_free(&summary);
 	return conclude(rc, good, json);
+}
+
+int seedpeer_finish_results(seedpeer_task *task, seedpeer_result_taker *take,
+			    void *ctx)
+{
+	char *json;
+	int rc = seedpeer_finish(task, &json);
+
+	return take_results(rc, json, take, ctx);
 }
 
 /* --- the blocking forms --- */
@@ -281,8 +295,19 @@ int seedpeer_query(seedpeer *p, const char *name, const void *data, size_t size,
 		   const struct seedpeer_selection *s, int timeout_ms,
 		   seedpeer_result_taker *take, void *ctx)
 {
-	seedpeer_task *t;
-	int rc = seedpeer_begin_query(p, name, data, size, s, timeout_ms, &t);
+	struct draft d;
+	char *json = NULL;
 
-	return rc < 0 ? rc : seedpeer_finish_results(task_await(t), take, ctx);
+	draft_begin(&d, p, RPC_QUERY, (struct bytes){ data, size }, timeout_ms);
+	add(&d, "name", name);
+	add_selection(&d, s);
+	draft_end(&d);
+	if (d.rc == 0) { /* a task's thread would cost a fifth of the time */
+		life_retain(p);
+		d.rc = ask_call(p, d.text.data, d.timeout_ms, &p->stopped,
+				&json);
+		life_release(p);
+	}
+	buf_free(&d.text);
+	return take_results(d.rc, json, take, ctx);
 }

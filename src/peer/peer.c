@@ -26,6 +26,7 @@
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 #include "peer/verdict.h"
+#include "engine/query/kept_calls.h"
 #include "engine/query/request.h"
 #include "engine/values/values.h"
 
@@ -295,6 +296,7 @@ static bool on_leaving(void *ctx, bool stopped)
 	control_join(p->control);
 	local_free(p->local);
 	api_join(p->api);
+	kept_calls_close(true);
 	absence_stop(p->absence);
 	if (p->stopping)
 		join_input(p);

@@ -4,6 +4,7 @@
 #include "engine/hooks/check.h"
 #include "engine/hooks/hooks.h"
 #include "engine/hooks/members.h"
+#include "engine/query/kept_calls.h"
 #include "io/admin/notify.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
@@ -151,6 +152,7 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		chatter_say(&chatter);
 		idle_look(p);
 		hooks_retry(p->hooks);
+		kept_calls_close(false);
 	}
 }
 

@@ -4,12 +4,15 @@
 #include "engine/gateway/rpc_publish.h"
 #include "engine/gateway/senders.h"
 #include "engine/member/report.h"
+#include "engine/query/direct.h"
 #include "engine/query/wait.h"
 #include "engine/values/machines.h"
 #include "engine/values/values.h"
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 
 #include <poll.h>
+#include <sys/param.h>
 
 /* --- asking the members --- */
 
@@ -26,16 +29,24 @@ bool rpc_read_machines(const struct member *me, bool all, struct buf *records,
 
 struct asking {
 	const struct rpc_client *client;
-	const struct request *request;
+	int64_t end_ms;
 };
 
 static bool is_over(void *asking)
 {
 	const struct asking *a = asking;
 
-	return rpc_is_cancelled(a->client) ||
-	       (a->request->for_program &&
-		clock_ms() - RPC_GRACE_MS > a->request->deadline_ms);
+	return rpc_is_cancelled(a->client) || clock_ms() > a->end_ms;
+}
+
+/* Returns when to give up on the census and the members. */
+static int64_t end_ms(const struct request *q)
+{
+	if (!q->for_program)
+		return INT64_MAX;
+	return q->deadline_ms + RPC_GRACE_MS +
+	       (direct_applies(q) ? DIRECT_DELAY_MS
+				  : MIN(distance_ms(4), DIRECT_DELAY_MS));
 }
 
 enum err rpc_ask_members(const struct rpc_client *c, const struct request *q,
@@ -43,7 +54,7 @@ enum err rpc_ask_members(const struct rpc_client *c, const struct request *q,
 {
 	struct round_options how = { .snapshot = report_snapshot_options(c->me),
 				     .signer = c->me->signer };
-	struct asking asking = { c, q };
+	struct asking asking = { c, end_ms(q) };
 	struct buf machines = { 0 };
 	enum err e = ERR_NOT_FOUND;
 
@@ -56,7 +67,8 @@ enum err rpc_ask_members(const struct rpc_client *c, const struct request *q,
 	how.snapshot.quiet = true;
 	if (rpc_read_machines(c->me, q->all, &machines, summary)) {
 		how.machines = bytes_of(&machines);
-		e = wait_serve(q, &how, lines, summary);
+		e = direct_applies(q) ? direct_serve(q, &how, lines, summary)
+				      : wait_serve(q, &how, lines, summary);
 	}
 	buf_free(&machines);
 	return e;

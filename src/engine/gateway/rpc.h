@@ -8,7 +8,8 @@
 
 /* At most this many calls wait for members, and as many others run. */
 #define RPC_CALLS_MAX 64
-/* A call ends at most this long after its deadline, unless the disk stalls. */
+/* A call ends at most this long after its deadline, unless the disk stalls. A
+ * census from afar, or after a dial, may add DIRECT_DELAY_MS. */
 #define RPC_GRACE_MS 400
 
 /* The first line of receipts and queries has `ok` and `summary`, and each

@@ -2,6 +2,7 @@
 
 #include "io/net/sock.h"
 #include "io/os/clock.h"
+#include "io/os/descriptors.h"
 #include "io/transport/seed_talk.h"
 #include "io/transport/talk.h"
 #include "engine/member/hub/hub.h"
@@ -11,7 +12,14 @@
 #include "engine/member/reader.h"
 #include "engine/member/why.h"
 
+#include <poll.h>
+#include <string.h>
+
 #define SEND_MS 5000 /* a short answer that is not taken in this time */
+#define KEPT_MAX 512
+#define ENDING_MS 100 /* between checks whether a kept connection must end */
+
+static atomic_uint kept_count; /* a process has only one daemon */
 
 struct visitor {
 	struct member *me;
@@ -19,6 +27,8 @@ struct visitor {
 	struct talk talk;
 	int64_t invited_ms; /* when it was allowed to send a Query; or 0 */
 	bool known; /* it said something before: its routine is for debug */
+	bool keeps; /* it may make one call after another (R32) */
+	bool kept;  /* it counts against KEPT_MAX instead of the server's limits */
 };
 
 /* Who asks on and on must not wash everything else out of the log, nor must a
@@ -36,7 +46,43 @@ static enum err answer(struct visitor *v, const struct message *m)
 	log_event(v->me->log, routine_level(v, m->type),
 		  m->type == MSG_LIVELINESS_REPLY ? KIND_LIVELINESS : KIND_PEER,
 		  WAY_OUT, message_name(m->type), &v->conn->remote, "%s", "");
+	if (v->keeps)
+		v->invited_ms = clock_ms();
 	return talk_send(&v->talk, m, clock_ms() + SEND_MS);
+}
+
+/* Returns whether askers may take this daemon for the only one of its name. */
+static bool is_unique(struct member *me)
+{
+	return me->is_daemon && !me->observer.is_ending(me->observer.ctx) &&
+	       !seeds_name_is_shared(me->seeds);
+}
+
+static bool keep(struct visitor *v)
+{
+	if (v->kept)
+		return true;
+	v->kept = kept_count++ < KEPT_MAX &&
+		  descriptor_is_within(v->conn->fd, SHARE_IDLE) &&
+		  server_exempt(v->conn);
+	kept_count -= !v->kept;
+	return v->kept;
+}
+
+/* Waits for the next call. If it gives up, it answers in advance, so that a Query
+ * on its way is known not to have run. */
+static bool await_call(struct visitor *v)
+{
+	int64_t until_ms = clock_ms() + DOOR_KEEP_MS;
+	struct pollfd more = { v->talk.fd, POLLIN, 0 };
+	struct message end = { MSG_ANSWER, .answer.verdict = ANSWER_EXPIRED };
+
+	while (is_unique(v->me) && keep(v) && clock_ms() < until_ms)
+		if (inbox_partial(&v->talk.inbox) ||
+		    poll(&more, 1, ENDING_MS) > 0)
+			return true;
+	talk_post(&v->talk, &end);
+	return false;
 }
 
 static bool serves_files(const struct visitor *v)
@@ -61,12 +107,21 @@ static enum err answer_liveliness(struct visitor *v,
 						 v->me->hub, neighbors) } };
 
 	if (!v->known)
-		reach_note_call(v->me, &v->conn->remote);
+		reach_note_call(v->me, &v->conn->remote,
+				!v->conn->by_seed && !m->queries && !m->files);
 	reply.liveliness_reply.files = m->files && serves_files(v);
 	if (m->queries) {
 		reply.liveliness_reply.previous = memory_previous(v->me);
 		v->invited_ms = clock_ms();
 		v->talk.inbox.body_max = QUERY_BODY_MAX;
+	}
+	v->keeps = m->queries && m->keeps && is_unique(v->me);
+	if (v->keeps) {
+		struct msg_liveliness_reply *r = &reply.liveliness_reply;
+
+		r->unique = true;
+		strcpy(r->about, seeds_about(v->me->seeds));
+		strcpy(r->network, v->me->config->peer.network);
 	}
 	return answer(v, &reply);
 }
@@ -165,7 +220,8 @@ static bool serve_one(struct visitor *v, const struct message *m)
 {
 	bool request = m->type == MSG_PEER_REQUEST;
 
-	if (!server_stand(v->conn, request ? CONN_BUSY : CONN_IDLE))
+	if (v->kept ? m->type != MSG_QUERY && m->type != MSG_LOOK
+		    : !server_stand(v->conn, request ? CONN_BUSY : CONN_IDLE))
 		return false;
 	log_asked(v, m);
 	switch (m->type) {
@@ -174,12 +230,13 @@ static bool serve_one(struct visitor *v, const struct message *m)
 	case MSG_GET_PEER_LIST:
 		return answer_list(v, &m->get_peer_list) == ERR_OK;
 	case MSG_LOOK:
-		return answer_look(v, &m->look) == ERR_OK;
+		return answer_look(v, &m->look) == ERR_OK &&
+		       (!v->keeps || await_call(v));
 	case MSG_QUERY:
-		if (server_stand(v->conn, CONN_BUSY))
-			query_serve(v->me, &v->talk, v->conn, &m->query,
-				    v->invited_ms);
-		return false;
+		return server_stand(v->conn, CONN_BUSY) &&
+		       query_serve(v->me, &v->talk, v->conn, &m->query,
+				   &v->invited_ms) &&
+		       v->keeps && await_call(v);
 	case MSG_GET_FILE:
 		if (serves_files(v) &&
 		    (m->file.probe || server_stand(v->conn, CONN_BUSY)))
@@ -240,6 +297,7 @@ void door_serve(void *ctx, struct conn *c)
 		seeds_note_sign(v.me->seeds, SIGN_OTHER_KEY);
 	if (go_on)
 		reject_talk(&v.me->rejects, &c->remote, &v.talk, e, !v.known);
+	kept_count -= v.kept;
 	talk_close(&v.talk);
 }
 

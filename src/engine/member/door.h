@@ -8,6 +8,10 @@
 #include "io/transport/server.h"
 #include "engine/member/member.h"
 
+/* After a program's call, its connection stays open for so long (R32). The asker
+ * reuses it for half that time. */
+#define DOOR_KEEP_MS 10000
+
 /* The serve function of the peer's server; ctx is the struct member. */
 void door_serve(void *ctx, struct conn *c);
 /* For me->dialed. */

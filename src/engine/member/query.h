@@ -7,10 +7,10 @@
 
 #define QUERY_BODY_MAX (2 * QUERY_DATA_MAX)
 
-/* Runs the program and sends the Answer, in the connection's thread.
- * invited_ms: the time of the Liveliness Reply, or 0. */
-void query_serve(struct member *me, struct talk *t, struct conn *conn,
-		 const struct msg_query *q, int64_t invited_ms);
+/* Runs the program and sends the Answer, in the connection's thread. Returns
+ * whether it was sent. *invited_ms: the time of the last reply, or 0. */
+bool query_serve(struct member *me, struct talk *t, struct conn *conn,
+		 const struct msg_query *q, int64_t *invited_ms);
 
 /* Converts to and from the data of a Query or an Answer; *out is empty before.
  * Decoding fails on invalid or oversized data. */

@@ -7,9 +7,15 @@
 #include "engine/member/query.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
+#define DIALS_MAX 64
+#define FRESH_MS 20  /* for so long, a reply proves that the member is alive */
+#define CHECK_MS 100 /* for a later proof, plus 2 round trips */
+#define BULKY_BYTES 8192 /* beyond this, an answer may take several round trips */
 #define GRACE_MS 250 /* for the output of a program that timed out */
 #define KEEPALIVE_PROBES 127     /* the most that Linux allows */
 #define NO_ADDRESS "127.0.0.1:1" /* for Identity: an asker does not listen */
@@ -19,6 +25,26 @@ void result_free(struct result *r)
 	buf_free(&r->output);
 	buf_free(&r->errors);
 	buf_free(&r->keys);
+}
+
+void caller_init(struct caller *c, const struct request *q,
+		 const struct snapshot_options *o, const struct signer *signer)
+{
+	*c = (struct caller){ .request = q,
+			      .options = o,
+			      .greeting = { o->keys, CHANNEL_TO_PEER },
+			      .signer = signer,
+			      .dial_ms = o->config->overlay.dial_timeout_ms,
+			      .files = records_have_file(q->stamps),
+			      .states = request_asks_states(q) };
+	sem_init(&c->dials, 0, DIALS_MAX);
+	sem_init(&c->absent_dials, 0, DIALS_MAX);
+}
+
+void caller_destroy(struct caller *c)
+{
+	sem_destroy(&c->dials);
+	sem_destroy(&c->absent_dials);
 }
 
 int64_t call_step_deadline(const struct caller *c)
@@ -44,7 +70,7 @@ static bool take_turn(sem_t *turns, int64_t wait_ms)
  * long time, so absent machines have their own semaphore, and a member is
  * dialed without a slot once a quarter of the remaining time has passed. */
 static enum err dial_in_turn(struct caller *c, const struct member_record *m,
-			     struct dialing d, struct talk *t)
+			     struct dialing *d, struct talk *t)
 {
 	bool absent = m->state == MEMBER_ABSENT;
 	sem_t *turns = absent ? &c->absent_dials : &c->dials;
@@ -52,12 +78,12 @@ static enum err dial_in_turn(struct caller *c, const struct member_record *m,
 	bool taken = take_turn(turns, absent ? left_ms : left_ms / 4);
 	enum err e = ERR_TIMEOUT;
 
-	d.greeting = &c->greeting;
-	d.to = &m->id.addr;
-	d.within_ms = clock_left(call_step_deadline(c));
-	d.any_key = true;
+	d->greeting = &c->greeting;
+	d->to = &m->id.addr;
+	d->within_ms = clock_left(call_step_deadline(c));
+	d->any_key = true;
 	if (taken || !absent)
-		e = dial_open(t, &d);
+		e = dial_open(t, d);
 	if (taken)
 		sem_post(turns);
 	return e;
@@ -68,25 +94,83 @@ enum err call_dial(struct caller *c, struct waker *w, bool direct,
 {
 	struct dialing d = { .waker = w, .unlisted = direct };
 
-	return dial_in_turn(c, m, d, t);
+	return dial_in_turn(c, m, &d, t);
 }
 
-/* Dials the member, introduces the asker, and announces a query. */
-static enum err announce(struct caller *c, struct waker *w,
-			 const struct member_record *m, struct talk *t,
-			 struct msg_liveliness_reply *offer)
+enum err call_open(struct caller *c, struct waker *w,
+		   const struct member_record *m, struct call **out)
 {
-	struct message ping = { MSG_LIVELINESS, .liveliness.queries = true };
+	struct message ping = { MSG_LIVELINESS, .liveliness.queries = true,
+				.liveliness.keeps = c->request->keeps_call };
 	struct message reply = { 0 };
 	struct dialing d = { .waker = w, .signer = c->signer,
 			     .self.incarnation = 1, .request = &ping,
 			     .reply = &reply };
-	enum err e = addr_parse(NO_ADDRESS, strlen(NO_ADDRESS), &d.self.addr)
-			     ? dial_in_turn(c, m, d, t)
-			     : ERR_SYNTAX;
+	struct call *k = calloc(1, sizeof *k);
+	enum err e = ERR_NOMEM;
 
-	*offer = reply.liveliness_reply;
+	if (k != NULL &&
+	    addr_parse(NO_ADDRESS, strlen(NO_ADDRESS), &d.self.addr)) {
+		keys_ids(c->greeting.keys, k->keys);
+		e = dial_in_turn(c, m, &d, &k->talk);
+	}
+	if (e != ERR_OK) {
+		free(k);
+		return e;
+	}
+	k->offer = reply.liveliness_reply;
+	k->member = (struct member_record){ k->offer.id, .state = MEMBER_LISTED };
+	memcpy(k->member.about, k->offer.about, sizeof k->member.about);
+	k->rtt_ms = d.rtt_ms;
+	k->heard_ms = clock_ms();
+	k->usable = true;
+	sock_keep_alive(k->talk.fd, KEEPALIVE_PROBES, 0);
+	*out = k;
+	return ERR_OK;
+}
+
+void call_close(struct call *k)
+{
+	if (k != NULL)
+		talk_close(&k->talk);
+	free(k);
+}
+
+/* Sends a request whose deadline no progress extends, and receives the reply. */
+static enum err exchange(const struct caller *c, struct call *k,
+			 const struct message *m, struct message *reply,
+			 int64_t deadline_ms)
+{
+	struct talk *t = &k->talk;
+	enum err e;
+
+	t->fixed_deadlines = true;
+	t->gives_up = t->waker == NULL ? c->options->cancelled : NULL;
+	t->ctx = c->options->ctx;
+	e = talk_ask(t, m, m->type == MSG_LOOK ? MSG_VIEW : MSG_ANSWER, reply,
+		     deadline_ms);
+	t->gives_up = NULL;
+	t->fixed_deadlines = false;
+	k->usable = e == ERR_OK;
+	if (e == ERR_OK)
+		k->heard_ms = clock_ms();
 	return e;
+}
+
+/* The member counts a query's time from when it began its last reply, so a
+ * bulky answer is no proof either. */
+bool call_is_alive(const struct caller *c, struct call *k)
+{
+	int64_t until_ms = MIN(clock_ms() + CHECK_MS + 2 * k->rtt_ms,
+			       c->request->deadline_ms);
+	struct message view = { 0 };
+
+	if (k->stale || clock_ms() > k->heard_ms + FRESH_MS)
+		(void)exchange(c, k, &(struct message){ .type = MSG_LOOK },
+			       &view, until_ms - k->talk.far_ms);
+	message_clear(&view);
+	k->stale = false;
+	return k->usable;
 }
 
 /* Checks the member's run and its support for queries. Returns OUTCOME_OK if
@@ -121,25 +205,29 @@ void call_decode_tail(struct plain_text base64, struct buf *b)
 		buf_drop(b, 1);
 }
 
-static enum outcome query(const struct request *q, struct talk *t, int limit_ms,
-			  struct result *r)
+static enum outcome query(const struct caller *c, const struct request *q,
+			  struct call *k, struct result *r)
 {
-	int left_ms = clock_sooner(clock_left(q->deadline_ms), limit_ms);
+	int64_t limit_ms =
+		k->offer.long_queries ? QUERY_LONG_MS_MAX : QUERY_MS_MAX;
+	int64_t within_ms = MIN(MAX(q->deadline_ms - k->heard_ms, 0), limit_ms);
+	int64_t end_ms = k->heard_ms + within_ms;
 	struct message m = { .type = MSG_QUERY,
-			     .query = { .within_ms = (uint64_t)left_ms,
+			     .query = { .within_ms = (uint64_t)within_ms,
 					.data = q->data,
 					.no_cancel = q->no_cancel } };
 	struct message reply;
 	enum err e;
 
 	memcpy(m.query.name, q->name, strnlen(q->name, NETWORK_MAX - 1));
-	sock_keep_alive(t->fd, KEEPALIVE_PROBES, 0);
-	t->fixed_deadlines = true; /* --wait is the total */
-	e = talk_ask(t, &m, MSG_ANSWER, &reply,
-		     clock_ms() + left_ms + GRACE_MS);
+	e = exchange(c, k, &m, &reply, end_ms + GRACE_MS);
 	if (e != ERR_OK)
-		return e == ERR_TIMEOUT ? OUTCOME_TIMEOUT
-					: OUTCOME_DISCONNECTED;
+		return e == ERR_TIMEOUT && clock_ms() >= end_ms
+			       ? OUTCOME_TIMEOUT
+			       : OUTCOME_DISCONNECTED;
+	k->stale = reply.answer.data.n > BULKY_BYTES;
+	k->declined = reply.answer.verdict == ANSWER_EXPIRED;
+	k->usable = !k->declined;
 	r->has_status = reply.answer.has_status;
 	r->status = reply.answer.status;
 	r->truncated = !query_decode(reply.answer.data, &r->output) ||
@@ -153,42 +241,42 @@ static enum outcome query(const struct request *q, struct talk *t, int limit_ms,
 
 /* Returns the result for a member that is too old for the request. Only a query
  * tells whether it is a pipeline, of which nothing is expected. */
-static enum outcome judge_old(const struct request *q, struct talk *t,
+static enum outcome judge_old(const struct caller *c, struct call *k,
 			      struct result *r)
 {
 	struct request ping = { .name = CONFIG_QUERY_PING,
-				.deadline_ms = q->deadline_ms };
+				.deadline_ms = c->request->deadline_ms };
 
-	(void)query(&ping, t, QUERY_MS_MAX, r);
+	(void)query(c, &ping, k, r);
 	return r->no_daemon ? OUTCOME_SKIPPED : OUTCOME_UNSUPPORTED;
+}
+
+void call_ask(const struct caller *c, struct call *k, struct result *r)
+{
+	const struct request *q = c->request;
+	bool is_long = clock_left(q->deadline_ms) > QUERY_MS_MAX;
+
+	r->outcome = judge_offer(&r->member.id, &k->offer);
+	r->previous = k->offer.previous;
+	if (r->outcome == OUTCOME_OK &&
+	    (q->name == NULL || (q->no_cancel && !k->offer.no_cancel)))
+		r->outcome = judge_old(c, k, r);
+	else if (r->outcome == OUTCOME_OK)
+		r->outcome = query(c, q, k, r);
+	if (is_long && !k->offer.long_queries && r->outcome == OUTCOME_TIMEOUT)
+		buf_str(&r->errors, "[this member's release ends a query after "
+				    "5 minutes]");
 }
 
 static void try_query(struct caller *c, struct waker *w, struct result *r)
 {
-	const struct request *q = c->request;
-	bool is_long = clock_left(q->deadline_ms) > QUERY_MS_MAX;
-	struct msg_liveliness_reply offer = { 0 };
-	struct talk t;
-	enum err e = announce(c, w, &r->member, &t, &offer);
+	struct call *k = NULL;
 
 	r->outcome = OUTCOME_UNREACHABLE;
-	r->closed = e == ERR_REFUSED;
-	if (e != ERR_OK)
-		return;
-	r->outcome = judge_offer(&r->member.id, &offer);
-	r->previous = offer.previous;
-	if (r->outcome == OUTCOME_OK &&
-	    (q->name == NULL || (q->no_cancel && !offer.no_cancel)))
-		r->outcome = judge_old(q, &t, r);
-	else if (r->outcome == OUTCOME_OK)
-		r->outcome = query(q, &t,
-				   offer.long_queries ? QUERY_LONG_MS_MAX
-						      : QUERY_MS_MAX,
-				   r);
-	if (is_long && !offer.long_queries && r->outcome == OUTCOME_TIMEOUT)
-		buf_str(&r->errors, "[this member's release ends a query after "
-				    "5 minutes]");
-	talk_close(&t);
+	r->closed = call_open(c, w, &r->member, &k) == ERR_REFUSED;
+	if (k != NULL)
+		call_ask(c, k, r);
+	call_close(k);
 }
 
 /* On a poor link, two lost packets can use up the time of a step. A second
@@ -197,6 +285,7 @@ void call_query(struct caller *c, struct waker *w, struct result *r)
 {
 	try_query(c, w, r);
 	if (r->outcome == OUTCOME_UNREACHABLE && !r->closed &&
+	    !c->request->dialed &&
 	    clock_left(c->request->deadline_ms) > c->dial_ms)
 		try_query(c, w, r);
 }

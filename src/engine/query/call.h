@@ -3,6 +3,7 @@
 #define QUERY_CALL_H
 
 #include "engine/query/request.h"
+#include "engine/roster/snapshot.h"
 
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -10,6 +11,7 @@
 /* Shared by the calls of one request. */
 struct caller {
 	const struct request *request;
+	const struct snapshot_options *options;
 	struct greeting greeting;
 	const struct signer *signer; /* or NULL */
 	int64_t dial_ms;
@@ -60,16 +62,41 @@ struct result {
 	struct hash total;        /* of its table, with the counts */
 };
 
+/* A connection on which a member has replied to the announcement of a query. */
+struct call {
+	struct talk talk;
+	struct member_record member;
+	struct msg_liveliness_reply offer;
+	int64_t rtt_ms;
+	int64_t heard_ms; /* at the last reply */
+	bool stale;       /* that reply may have been sent much earlier */
+	bool usable;      /* every request on it has been answered */
+	bool declined;    /* the member has closed it instead of running a Query */
+	char keys[KEYS_IDS_MAX]; /* the ids of ours, when it was dialed */
+	struct call *next;       /* see query/kept_calls.h */
+};
+
 void result_free(struct result *r);
+void caller_init(struct caller *c, const struct request *q,
+		 const struct snapshot_options *o, const struct signer *signer);
+void caller_destroy(struct caller *c);
 /* Returns the deadline for one exchange that begins now. */
 int64_t call_step_deadline(const struct caller *c);
 /* direct: no seed is asked to relay, unless the address is a relayed one. */
 enum err MUST_CHECK call_dial(struct caller *c, struct waker *w, bool direct,
 			      const struct member_record *m, struct talk *t);
+/* Dials the member, introduces the asker, and announces a query. */
+enum err MUST_CHECK call_open(struct caller *c, struct waker *w,
+			      const struct member_record *m, struct call **out);
+void call_close(struct call *k); /* NULL is fine */
+/* Returns whether the member has just replied, or does so now. */
+bool call_is_alive(const struct caller *c, struct call *k);
 /* Decodes the end of a program's output, without a partial first character. */
 void call_decode_tail(struct plain_text base64, struct buf *out);
 /* Runs the query, or for receipts judges a member that is too old for them.
  * Fills in *r, of which `member` is set. */
 void call_query(struct caller *c, struct waker *w, struct result *r);
+/* The same on an open connection, which needs no waker. */
+void call_ask(const struct caller *c, struct call *k, struct result *r);
 
 #endif

@@ -60,16 +60,22 @@ bool kept_list_get(bool all, struct snapshot *out)
 	return found;
 }
 
-bool kept_list_has_one(const char *name, int64_t since_ms)
+bool kept_list_find(const char *name, int64_t since_ms,
+		    struct member_record *out)
 {
-	size_t found = 0;
+	const struct snapshot *list = &kept[false];
+	size_t found = 0, at = 0;
 
 	mutex_lock(&mu);
-	if (kept_ms[false] > since_ms && kept[false].doubt == NULL)
-		for (size_t i = 0; i < kept[false].count; i++)
-			found += about_compare_names(
-					 kept[false].members[i].about, name) ==
-				 0;
+	if (kept_ms[false] >= since_ms && list->doubt == NULL)
+		for (size_t i = 0; i < list->count; i++)
+			if (about_compare_names(list->members[i].about, name) ==
+			    0) {
+				at = i;
+				found++;
+			}
+	if (found == 1)
+		*out = list->members[at];
 	mutex_unlock(&mu);
 	return found == 1;
 }

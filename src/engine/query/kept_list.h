@@ -9,9 +9,10 @@
 void kept_list_put(bool all, const struct snapshot *list, int64_t begun_ms);
 /* Copies the kept census. Returns false if there is none. */
 bool kept_list_get(bool all, struct snapshot *out);
-/* Returns whether the census without --all began after that time, is beyond
- * doubt, and has exactly one member with that name. */
-bool kept_list_has_one(const char *name, int64_t since_ms);
+/* Finds the member of that name, if the census without --all began at or after
+ * that time, is beyond doubt, and has exactly one. */
+bool kept_list_find(const char *name, int64_t since_ms,
+		    struct member_record *out);
 /* Appends the records of the last members that have left the lists. */
 void kept_list_departed(struct buf *records);
 

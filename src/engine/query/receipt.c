@@ -432,6 +432,22 @@ static struct judgement converse(struct caller *c, struct talk *t,
 	return good ? r.open : (struct judgement){ OUTCOME_UNREACHABLE, true };
 }
 
+/* Asks on the request's own connection. */
+static struct judgement converse_on(struct caller *c, struct waker *w,
+				    int64_t until_ms, struct result *out)
+{
+	struct judgement j = { OUTCOME_UNREACHABLE, true };
+	struct call *k = c->request->call;
+
+	if (talk_watch(&k->talk, w) == ERR_OK)
+		j = converse(c, &k->talk, until_ms, out);
+	(void)!talk_watch(&k->talk, NULL);
+	k->usable = j.outcome != OUTCOME_UNREACHABLE;
+	k->stale = j.pending; /* it has paused since the last reply */
+	k->heard_ms = clock_ms();
+	return j;
+}
+
 /* A Look has no side effects, so it is repeated across a restart. */
 void receipt_ask(struct caller *c, struct waker *w, struct pursuit *p,
 		 int64_t until_ms, struct result *out)
@@ -440,9 +456,16 @@ void receipt_ask(struct caller *c, struct waker *w, struct pursuit *p,
 	bool closed = true;
 
 	do {
+		const struct call *k = c->request->call;
 		struct talk t;
-		enum err e = call_dial(c, w, p->unreached, &out->member, &t);
+		enum err e;
 
+		if (k != NULL && k->usable) {
+			j = converse_on(c, w, until_ms, out);
+			closed = false;
+			continue;
+		}
+		e = call_dial(c, w, p->unreached, &out->member, &t);
 		closed &= e == ERR_REFUSED;
 		p->unreached = e != ERR_OK;
 		if (e != ERR_OK)

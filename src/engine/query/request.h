@@ -29,9 +29,11 @@ struct request {
 	bool fresh; /* with that: the stamps are of writes that it has made */
 	int64_t repeat_until_ms; /* it asks pending members again; or 0 */
 	bool keeps_list; /* the member list of the previous round will do */
-	/* The member list counts against the deadline, and may be a second old
-	 * if that shows the one machine that a query selects. */
-	bool for_program;
+	bool for_program; /* the member list counts against the deadline */
+	/* For query/direct.h: */
+	bool keeps_call;   /* the member is asked to keep the connection open */
+	struct call *call; /* while it is usable, only its member is asked */
+	bool dialed;       /* the first attempt to dial has failed already */
 	bool sheet; /* the results have the form of query/sheet.h */
 	bool lists; /* only list the members that would be asked */
 };

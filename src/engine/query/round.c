@@ -5,16 +5,21 @@
 #include "engine/query/namesakes.h"
 #include "engine/query/sheet.h"
 #include "engine/roster/census.h"
+#include "io/transport/distance.h"
 #include "wire/machine.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define DIALS_MAX 64
 #define CALLS_MAX 512 /* half of the usual limit of descriptors */
 #define POLL_MS 10
 #define GLANCE_MS 1000 /* to learn whether a member is a pipeline */
+
+static int64_t glance_ms(void)
+{
+	return GLANCE_MS + distance_ms(1);
+}
 
 /* Lists a member, and finds out whether it is a pipeline while it runs. */
 static void list_member(struct task *t, struct waker *w)
@@ -37,7 +42,8 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	struct task *t = (struct task *)j;
 	const struct request *q = t->caller->request;
 	/* A new census has just looked for the absent machines. */
-	bool seeks = q->repeat_until_ms != 0 || q->keeps_list;
+	bool seeks = q->repeat_until_ms != 0 ||
+		     (q->keeps_list && !q->for_program);
 
 	if (t->result.member.state == MEMBER_ABSENT && (stopped || !seeks))
 		t->result.outcome = OUTCOME_ABSENT;
@@ -72,9 +78,13 @@ static void submit(struct round *r, const struct member_record *m)
 	t->named = machine_find(r->options->machines, m->about, &known);
 	t->machine = t->named && snapshot_by_address(m, &known) == 0;
 	t->result.stays = !t->machine && request_wants_receipts(q);
-	if ((q->lists && t->machine && !namesake_is_listed(r, m)) ||
-	    pool_submit(r->pool, &t->job) != ERR_OK)
+	if (q->call != NULL && q->name != NULL) { /* a thread would cost more */
+		call_ask(&r->caller, q->call, &t->result);
+		t->finished = true;
+	} else if ((q->lists && t->machine && !namesake_is_listed(r, m)) ||
+		   pool_submit(r->pool, &t->job) != ERR_OK) {
 		work(&t->job, NULL, true);
+	}
 }
 
 static void name_absent(struct round *r, const struct member_record *m)
@@ -111,8 +121,6 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	result->closed &= !t->machine && !request_wants_receipts(q);
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
-	r->findings->unasked += result->outcome == OUTCOME_UNREACHABLE ||
-				result->outcome == OUTCOME_RESTARTED;
 	tally_add(&r->tally, q, result->outcome);
 	if (result->replaced.count > r->findings->replaced.count)
 		r->findings->replaced = result->replaced;
@@ -338,8 +346,18 @@ static bool is_census_late(void *round)
 	const struct round *r = round;
 	const struct snapshot_options *o = &r->options->snapshot;
 
-	return clock_left(r->caller.request->deadline_ms) < GLANCE_MS ||
+	return clock_left(r->caller.request->deadline_ms) < glance_ms() ||
 	       (o->cancelled != NULL && o->cancelled(o->ctx));
+}
+
+/* Makes a list of the member to which the request has a connection. */
+static enum err list_one(struct round *r, const struct member_record *m)
+{
+	r->list.members = malloc(sizeof *m);
+	if (r->list.members == NULL)
+		return ERR_NOMEM;
+	r->list.members[r->list.count++] = *m;
+	return ERR_OK;
 }
 
 /* Takes a census, unless the kept one will do. It always does for the later
@@ -351,6 +369,9 @@ static enum err take_list(struct round *r, struct request *q)
 	int64_t begun_ms = clock_ms();
 	enum err e = ERR_OK;
 
+	if (q->call != NULL && q->call->usable)
+		return list_one(r, &q->call->member);
+	q->call = NULL;
 	if (later) {
 		how.cancelled = is_census_late;
 		how.ctx = r;
@@ -387,8 +408,8 @@ static void set_times(struct round *r, struct request *q)
 		if (q->deadline_ms < now_ms + r->caller.dial_ms)
 			q->deadline_ms = now_ms + r->caller.dial_ms;
 	}
-	if (q->lists && r->caller.dial_ms > GLANCE_MS)
-		r->caller.dial_ms = GLANCE_MS;
+	if (q->lists && r->caller.dial_ms > glance_ms())
+		r->caller.dial_ms = glance_ms();
 }
 
 enum err round_run(const struct request *q, const struct round_options *o,
@@ -397,19 +418,16 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	struct request extended = *q;
 	struct round_findings own = { 0 };
 	struct round r = {
-		.caller.request = &extended,
-		.caller.greeting = { o->snapshot.keys, CHANNEL_TO_PEER },
-		.caller.files = records_have_file(q->stamps),
-		.caller.states = request_asks_states(q),
-		.caller.signer = o->signer,
-		.caller.dial_ms = o->snapshot.config->overlay.dial_timeout_ms,
 		.options = o,
 		.findings = o->findings != NULL ? o->findings : &own,
 	};
-	enum err e = take_list(&r, &extended);
-	size_t room = r.list.count + r.list.absent +
-		      r.departed.len / sizeof(struct member_record);
+	size_t room;
+	enum err e;
 
+	caller_init(&r.caller, &extended, &o->snapshot, o->signer);
+	e = take_list(&r, &extended);
+	room = r.list.count + r.list.absent +
+	       r.departed.len / sizeof(struct member_record);
 	set_times(&r, &extended);
 	r.tasks = calloc(room + 1, sizeof *r.tasks);
 	r.caller.applied =
@@ -422,18 +440,15 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	if (e == ERR_OK)
 		e = pool_start(&r.pool, "ask", CALLS_MAX, room);
 	if (e == ERR_OK) {
-		sem_init(&r.caller.dials, 0, DIALS_MAX);
-		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);
 		submit_all(&r);
 		collect(&r, lines);
 		if (q->applied && q->sheet)
 			add_shortfall(&r, lines, summary);
-		sem_destroy(&r.caller.dials);
-		sem_destroy(&r.caller.absent_dials);
 		e = summarize(&r, summary);
 	} else if (summary->len == 0) {
-		buf_fmt(summary, "no member was asked: %s", snapshot_error(e));
+		buf_fmt(summary, ROUND_NOT_ASKED, snapshot_error(e));
 	}
+	caller_destroy(&r.caller);
 	free(r.tasks);
 	free(r.caller.applied);
 	buf_free(&r.departed);

@@ -8,13 +8,13 @@
 /* Up to this much time for the member list is added to the deadline, so that a
  * silent seed does not use up the time of the members. */
 #define ROUND_LIST_MS 15000
+#define ROUND_NOT_ASKED "no member was asked: %s"
 #define ROUND_PROGRESS "waiting for %zu of %zu members"
 
 /* The part of a receipt's summary that outlasts the round that has found it. */
 struct round_findings {
 	const char *doubt;        /* of the list of all members; or NULL */
 	size_t absent;
-	size_t unasked;           /* listed runs that were not found */
 	struct buf absent_names;  /* the owner frees it */
 	struct replaced replaced; /* on the member that has the most */
 };

@@ -1,13 +1,11 @@
 #include "engine/query/wait.h"
 
 #include "io/os/clock.h"
-#include "engine/query/kept_list.h"
 #include "engine/roster/census.h"
 
 #include <poll.h>
 #include <sys/param.h>
 
-#define RECENT_MS 1000 /* see `for_program` */
 #define CANCEL_MS 50 /* between checks for a cancellation */
 
 /* Names the member that has the smallest part of its file, if there is any. */
@@ -193,29 +191,6 @@ static enum err run_own_round(void *options, struct request *q,
 	return e;
 }
 
-/* Asking the seeds costs more than the query. If the kept list is outdated, the
- * machine was sent no query, so it is safe to try again. */
-static enum err query_listed(const struct request *q,
-			     const struct round_options *o, struct buf *lines,
-			     struct buf *summary)
-{
-	struct round_findings findings = { 0 };
-	struct round_options how = *o;
-	struct request quick = *q;
-	enum err e;
-
-	quick.keeps_list = true;
-	how.findings = &findings;
-	e = round_run(&quick, &how, lines, summary);
-	buf_free(&findings.absent_names);
-	if (findings.unasked != count_newlines(lines->data, lines->len) ||
-	    lines->failed || clock_ms() >= q->deadline_ms)
-		return e;
-	buf_reset(lines);
-	buf_reset(summary);
-	return round_run(q, o, lines, summary);
-}
-
 enum err wait_serve(const struct request *q, const struct round_options *o,
 		    struct buf *lines, struct buf *summary)
 {
@@ -225,15 +200,13 @@ enum err wait_serve(const struct request *q, const struct round_options *o,
 	struct wait w = { .round = run_own_round, .ctx = &how };
 	enum err e;
 
-	if (q->for_program && q->name != NULL && !q->all &&
-	    *q->selection.names != '\0' &&
-	    kept_list_has_one(q->selection.names, clock_ms() - RECENT_MS))
-		return query_listed(q, o, lines, summary);
 	if (q->sheet || !request_wants_receipts(q))
 		return round_run(q, o, lines, summary);
 	how.findings = &findings;
 	rounds.sheet = true;
 	wait_begin(&w.state, clock_ms(), clock_left(q->deadline_ms), 0);
+	if (q->keeps_list) /* the caller has just taken a census */
+		w.state.listed_ms = w.state.sought_ms = clock_ms();
 	e = wait_run(&w, &rounds, o, lines, summary);
 	buf_free(&findings.absent_names);
 	return e;

@@ -33,13 +33,15 @@ TEST(only_a_recent_and_certain_list_with_one_such_member_will_do)
 {
 	struct member_record twins[] = { { .about = "a" },
 					 { .about = "a role=web" } };
+	struct member_record m;
 
 	put("a role=web", 100);
-	assert_true(kept_list_has_one("a", 99));
-	assert_false(kept_list_has_one("a", 100));
-	assert_false(kept_list_has_one("a,b", 99));
+	assert_true(kept_list_find("a", 100, &m));
+	assert_string_equal(m.about, "a role=web");
+	assert_false(kept_list_find("a", 101, &m));
+	assert_false(kept_list_find("a,b", 99, &m));
 	kept_list_put(false, &(struct snapshot){ twins, .count = 2 }, 100);
-	assert_false(kept_list_has_one("a", 99));
+	assert_false(kept_list_find("a", 99, &m));
 	kept_list_put(false, &(struct snapshot){ twins, 1, .doubt = "?" }, 100);
-	assert_false(kept_list_has_one("a", 99));
+	assert_false(kept_list_find("a", 99, &m));
 }

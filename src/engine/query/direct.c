@@ -1,0 +1,232 @@
+#include "engine/query/direct.h"
+
+#include "engine/query/kept_calls.h"
+#include "engine/query/kept_list.h"
+#include "engine/query/wait.h"
+#include "engine/roster/census.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/distance.h"
+#include "wire/machine.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#define HEAD_START_MS 500 /* of the dial before a census; plus 4 round trips */
+#define RECENT_MS 1000    /* a census that has ended since is still valid */
+#define OUTDATED_SLOTS 61
+
+/* The versions of records whose address the last census has contradicted. */
+static _Atomic uint64_t outdated[OUTDATED_SLOTS];
+
+/* The search for a connection to the machine. */
+struct search {
+	struct job job; /* first: the dial is a job */
+	const struct round_options *options;
+	struct request request;
+	struct caller caller;
+	struct member_record recorded; /* without an address if it has no record */
+	uint64_t version;              /* of that record, or 0 */
+	struct member_record dialed;
+	struct pool *pool;
+	struct call *_Atomic call;
+	int64_t until_ms; /* of the current wait for the dial */
+};
+
+bool direct_applies(const struct request *q)
+{
+	const char *names = q->selection.names;
+
+	return q->for_program && !q->all && *names != '\0' &&
+	       strchr(names, ',') == NULL && !request_asks_states(q);
+}
+
+/* Chooses the address to dial. Returns false if none is known. */
+static bool locate(struct search *s)
+{
+	const char *name = s->request.selection.names;
+	struct bytes rest = s->options->machines;
+	struct record r;
+	bool known = false;
+
+	while (!known && record_next(&rest, &r))
+		known = machine_find(r.encoded, name, &s->recorded);
+	s->version = known ? r.version : 0;
+	s->dialed = s->recorded;
+	s->dialed.state = MEMBER_LISTED;
+	if (!known || outdated[s->version % OUTDATED_SLOTS] == s->version)
+		known |= kept_list_find(name, 0, &s->dialed);
+	return known;
+}
+
+static void dial(struct job *j, struct waker *w, bool stopped)
+{
+	struct search *s = (struct search *)j;
+	struct call *k = NULL;
+
+	if (!stopped && call_open(&s->caller, w, &s->dialed, &k) == ERR_OK)
+		(void)!talk_watch(&k->talk, NULL);
+	s->call = k;
+}
+
+/* Returns whether the wanted machine has answered, and has no namesake. */
+static bool is_found(const struct search *s)
+{
+	const struct call *k = s->call;
+
+	return k != NULL && k->offer.unique &&
+	       request_selects(&s->request, &k->member) &&
+	       !network_differs(k->offer.network,
+				s->options->snapshot.config->peer.network);
+}
+
+static bool is_cancelled(const struct search *s)
+{
+	return s->options->snapshot.cancelled(s->options->snapshot.ctx);
+}
+
+static bool ends_census(void *search)
+{
+	return is_found(search) || is_cancelled(search);
+}
+
+static bool ends_wait(void *search)
+{
+	const struct search *s = search;
+
+	return clock_ms() >= s->until_ms || is_cancelled(s);
+}
+
+static void await_dial(struct search *s, int64_t until_ms)
+{
+	s->until_ms = MIN(until_ms, s->request.deadline_ms);
+	if (s->pool != NULL)
+		(void)pool_wait(s->pool, ends_wait, s);
+}
+
+/* Takes a kept connection, or begins to dial. The dial's head start leaves a
+ * census as much time as it needs, or else as it would have without the dial. */
+static void begin(struct search *s, bool reuses)
+{
+	int64_t spare_ms = clock_left(s->request.deadline_ms) - distance_ms(5);
+	int64_t until_ms = clock_ms() + MIN(HEAD_START_MS + distance_ms(4),
+					    DIRECT_DELAY_MS + MAX(spare_ms, 0));
+	struct call *k = reuses ? kept_call_take(&s->dialed.id.addr,
+						 s->caller.greeting.keys)
+				: NULL;
+
+	if (k != NULL && call_is_alive(&s->caller, k)) {
+		s->call = k;
+		return;
+	}
+	call_close(k);
+	if (pool_start(&s->pool, "ask", 1, 0) == ERR_OK &&
+	    pool_submit(s->pool, &s->job) == ERR_OK)
+		await_dial(s, until_ms);
+}
+
+/* Returns whether a census since then lists the run that has answered, and no
+ * other of its name. That is the only proof if it, or a seed, is too old. */
+static bool is_listed(struct search *s, int64_t since_ms)
+{
+	struct call *k = s->call;
+	struct member_record m;
+
+	if (k == NULL ||
+	    !kept_list_find(s->request.selection.names, since_ms, &m) ||
+	    !identity_equal(&m.id, &k->member.id) || sock_is_readable(k->talk.fd))
+		return false;
+	k->member = m;
+	return true;
+}
+
+/* Takes a census while the dial goes on. Unless that rules out the dialed
+ * address, it then waits for the dial. */
+static enum err ask_seeds(struct search *s)
+{
+	const char *name = s->request.selection.names;
+	struct snapshot_options how = s->options->snapshot;
+	int64_t begun_ms = clock_ms();
+	struct member_record m;
+	struct snapshot list;
+	bool moved;
+	enum err e;
+
+	how.cancelled = ends_census;
+	how.ctx = s;
+	e = census_take(&list, &how, s->options->machines, CENSUS_LISTED);
+	if (e == ERR_OK)
+		kept_list_put(false, &list, begun_ms);
+	moved = kept_list_find(name, begun_ms, &m) &&
+		!addr_equal(&m.id.addr, &s->recorded.id.addr);
+	if (!is_found(s))
+		outdated[s->version % OUTDATED_SLOTS] = moved ? s->version : 0;
+	s->request.keeps_list = e == ERR_OK;
+	s->request.dialed = snapshot_find(&list, &s->dialed.id.addr) != NULL;
+	if (e != ERR_OK || list.doubt != NULL || s->request.dialed)
+		await_dial(s, INT64_MAX);
+	snapshot_free(&list);
+	return e;
+}
+
+/* Gives the request a connection, or else a list. Returns the error of the
+ * census if it has neither. */
+static enum err search(struct search *s, bool reuses)
+{
+	int64_t begun_ms = clock_ms();
+	enum err e = ERR_OK;
+	bool found;
+
+	if (locate(s))
+		begin(s, reuses);
+	found = is_found(s) ||
+		is_listed(s, begun_ms - RECENT_MS - distance_ms(4));
+	if (!found) {
+		e = ask_seeds(s);
+		found = is_found(s) || (e == ERR_OK && is_listed(s, begun_ms));
+	}
+	pool_join(s->pool);
+	s->request.dialed &= s->call == NULL;
+	s->request.call = found ? s->call : NULL;
+	return found ? ERR_OK : e;
+}
+
+/* *again: it uses no kept connection. Sets it if the machine had closed that
+ * one, with an answer that proves that the query has not run. */
+static enum err attempt(const struct request *q, const struct round_options *o,
+			bool *again, struct buf *lines, struct buf *summary)
+{
+	struct search s = { .job.run = dial, .options = o, .request = *q };
+	struct call *k;
+	enum err e;
+
+	s.request.keeps_call = true;
+	caller_init(&s.caller, &s.request, &o->snapshot, o->signer);
+	e = search(&s, !*again);
+	k = s.request.call;
+	if (k == NULL)
+		call_close(s.call);
+	s.request.keeps_call = false;
+	if (e == ERR_OK)
+		e = wait_serve(&s.request, o, lines, summary);
+	else
+		buf_fmt(summary, ROUND_NOT_ASKED, snapshot_error(e));
+	*again = k != NULL && k->declined && clock_ms() < q->deadline_ms;
+	kept_call_put(k);
+	caller_destroy(&s.caller);
+	return e;
+}
+
+enum err direct_serve(const struct request *q, const struct round_options *o,
+		      struct buf *lines, struct buf *summary)
+{
+	bool again = false;
+	enum err e = attempt(q, o, &again, lines, summary);
+
+	if (!again)
+		return e;
+	buf_reset(lines);
+	buf_reset(summary);
+	return attempt(q, o, &again, lines, summary);
+}

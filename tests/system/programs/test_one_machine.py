@@ -1,0 +1,329 @@
+"""A program's calls to one named machine: without a census, on a kept connection (R32)."""
+
+import asyncio
+import base64
+import contextlib
+import signal
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import client
+import pytest
+from machine_helpers import gather, machine, switch_off
+from net import PEER, wait_until, within
+
+T = 60
+SELL = {"queries__sell": """sh -c 'echo "$(cat)" >>sold; echo $SEEDPEER_QUERY_FROM'"""}
+PAST_FRESHNESS = 0.05  # seconds after which an answer no longer proves that the office is alive
+
+
+@pytest.fixture
+def open_peer(seedpeer, monkeypatch):
+    def open_on(host):
+        monkeypatch.chdir(host.directory)
+        return stack.enter_context(seedpeer.Peer({"wait": T, "receive": False}))
+    with contextlib.ExitStack() as stack:
+        yield open_on
+
+
+def sell(peer, item="tea", **how):
+    return [m.result for m in peer.query("sell", item, machine="office", **how).members]
+
+
+def sold(host):
+    path = host.directory / "sold"
+    return path.read_text().split() if path.exists() else []
+
+
+def reuses_connection(peer):
+    """The answer is the asker's address, with the port of its connection."""
+    first, second = (peer.query("sell", machine="office").members for _ in range(2))
+    return len(first) == 1 and first[0].result == "ok" and first == second
+
+
+def office_and_till(net, **settings):
+    seed, = net.start_seeds(1, **settings)
+    return seed, *gather(net, machine(net, "office", **SELL), machine(net, "till"))
+
+
+def new_key(net):
+    return net.run(PEER, "--genkey").stdout.decode().strip()
+
+
+@pytest.mark.sanitize
+def test_queries_and_receipts_need_no_seed(net, open_peer):
+    seed, office, till = office_and_till(net)
+    seed.kill()
+    till.restart()
+    peer = open_peer(till)
+    wait_until(lambda: reuses_connection(peer))
+    sent = peer.publish("sale")
+    assert peer.confirm(sent, machine="office").summary == "1 of 1 member confirmed"
+    peer.put("price", "250")
+    assert peer.confirm("price", machine="office")
+    refused = peer.query("sell", "tagged", machine="office", tag="role=web")
+    assert not refused and "no seed answers" in refused.summary and sold(office) == []
+    till.down()
+    office.down()
+
+
+def test_a_receipt_waits_for_the_message_and_follows_a_restart(net, open_peer, seedpeer):
+    _, office, till = office_and_till(net)
+    peer = open_peer(till)
+    first = peer.publish("one")
+    assert peer.confirm(first, machine="office")
+    second = seedpeer.Sent(first.origin, first.incarnation, first.seq + 1, False, False)
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(peer.confirm, second, machine="office")
+        office.restart()
+        assert not waiting.done()
+        assert peer.publish("two").seq == second.seq
+        assert waiting.result()
+
+
+def test_a_frozen_office_is_unreachable_and_runs_nothing(net, open_peer):
+    _, office, till = office_and_till(net, overlay__dial_timeout="500ms", liveness__timeout="10m")
+    peer = open_peer(till)
+    wait_until(lambda: sell(peer) == ["ok"])
+    time.sleep(PAST_FRESHNESS)
+    office.process.send_signal(signal.SIGSTOP)
+    assert sell(peer, "cake") == ["unreachable"]
+    office.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: sell(peer, "bun") == ["ok"])
+    assert sold(office) == ["tea", "bun"]
+
+
+def test_a_stopped_office_is_absent_although_its_address_is_silent(net, open_peer):
+    _, office, till = office_and_till(net, overlay__dial_timeout="10m")
+    peer = open_peer(till)
+    assert sell(peer) == ["ok"]
+    switch_off(net, office)
+    with socket.create_server(client.split_address(office.listen)), within(T / 2):
+        results = peer.query("sell", machine="office", timeout=10 * T)
+    assert results.summary == "0 of 1 member succeeded; absent: office"
+    assert [(m.address, m.result) for m in results.members] == [(office.listen, "absent")]
+
+
+@pytest.mark.parametrize("stranger", [{"peer__name": "depot"}, {"peer__network": "other"}])
+def test_a_stranger_at_its_address_runs_nothing(net, open_peer, stranger):
+    _, office, till = office_and_till(net, peer__network="chain")
+    switch_off(net, office)
+    office.set(peer__state_dir="", **stranger)
+    office.up()
+    assert sell(open_peer(till)) == ["absent"] and sold(office) == []
+
+
+@pytest.mark.parametrize("state_dir", ["", "state"])
+def test_a_clone_is_found_and_so_is_its_end(net, open_peer, state_dir):
+    """With a state_dir the clone takes over the record, which stays wrong after its end."""
+    _, office, till = office_and_till(net, seed__period="500ms")
+    peer = open_peer(till)
+    clone = machine(net, "clone", peer__name="office", **SELL)
+    clone.set(peer__state_dir=state_dir)
+    clone.up()
+    wait_until(lambda: sell(peer, "") == ["ok", "ok"])
+    assert sell(peer, "cake") == ["ok", "ok"] and sold(office) == sold(clone) == ["cake"]
+    switch_off(net, clone)
+    wait_until(lambda: reuses_connection(peer))
+
+
+def test_a_waiting_query_ends_with_its_caller_and_with_its_daemon(net, seedpeer, open_peer):
+    async def cancel():
+        async with await seedpeer.AsyncPeer.open({"wait": 10 * T, "receive": False}) as asker:
+            asking = asyncio.ensure_future(asker.query("hang", "one", machine="office"))
+            await asyncio.to_thread(wait_until, lambda: sold(office) == ["one"])
+            asking.cancel()
+            await asyncio.to_thread(office.process.wait_log, "hang: timeout")
+    _, office, till = office_and_till(net)
+    office.reload(queries__hang="""sh -c 'echo "$(cat)" >>sold; exec sleep 600'""")
+    peer = open_peer(till)
+    asyncio.run(cancel())
+    with ThreadPoolExecutor() as pool:
+        asking = pool.submit(peer.query, "hang", "two", machine="office", timeout=10 * T)
+        wait_until(lambda: sold(office) == ["one", "two"])
+        till.down()
+        assert [m.result for m in asking.result().members] == ["disconnected"]
+
+
+def test_a_change_of_keys_ends_the_askers_connection(net, open_peer):
+    """Otherwise the last step of a rotation would interrupt a query."""
+    def source():
+        return peer.query("sell", machine="office").members[0].data
+    old, new = new_key(net), new_key(net)
+    net.set_key(old, new)
+    _, _, till = office_and_till(net)
+    peer = open_peer(till)
+    before = source()
+    net.set_key(new, old)
+    till.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: till.process.log_text().count("loaded, primary first") == 2)
+    assert source() != before
+
+
+# --- the asker, with an office that follows a script
+
+class Office(client.FakePeer):
+    """Each Query takes the next step: an Answer's fields, or None to close the connection."""
+
+    def __init__(self, net):
+        super().__init__(net.host)
+        self.steps, self.heard, self.unique = [], [], True
+        self.verdict = "busy"
+        net.fakes.append(self)
+        self.register(net.seeds[0], about="office")
+
+    def answer(self, link, got):
+        if got.type in ("Query", "Look") or "queries" in got.fields:
+            self.heard.append(got.type)
+            self.link = link
+        if got.type == "Liveliness":
+            reply = client.message("Liveliness Reply", nonce=got["nonce"], neighbors=0, **self.who)
+            offer = {"unique": True, "about": "office"} if self.unique else {}
+            link.send_bytes(client.frame({**reply, "queries": True, **offer}))
+        elif got.type == "Look":
+            link.send("View", time=0, count=0, peers=[], **self.who)
+        elif got.type != "Query":
+            super().answer(link, got)
+        elif step := self.steps.pop(0) if self.steps else {"verdict": "ok"}:
+            link.send_bytes(client.frame({"type": "Answer", **step}))
+        else:
+            link.finish()
+
+
+@pytest.fixture
+def scripted(net, open_peer):
+    """An office, and a program that has asked it once, and so knows its address."""
+    net.start_seeds(1, seed__period="10m")
+    peer = open_peer(gather(net, machine(net, "till"))[0])
+    office = Office(net)
+    assert sell(peer) == ["ok"]
+    office.heard.clear()
+    return office, peer
+
+
+@pytest.mark.parametrize("steps, result, queries", [
+    ([None], "disconnected", 1),
+    ([{"verdict": "busy"}], "busy", 1),
+    ([{"verdict": "expired"}], "ok", 2),
+    ([{"verdict": "expired"}, None], "disconnected", 2),
+    ([{"verdict": "expired"}] * 3, "expired", 2)])
+def test_only_a_query_that_has_not_run_is_repeated(scripted, steps, result, queries):
+    office, peer = scripted
+    assert sell(peer) == ["ok"]
+    office.steps, office.heard = list(steps), []
+    assert sell(peer) == [result] and office.heard.count("Query") == queries
+
+
+def test_only_a_short_and_recent_answer_proves_that_the_office_is_alive(scripted):
+    def frames_after(data, pause=0):
+        office.steps = [{"verdict": "ok", "data": base64.b64encode(data).decode()}]
+        assert sell(peer) == ["ok"]
+        office.heard.clear()
+        time.sleep(pause)
+        assert sell(peer) == ["ok"]
+        return office.heard
+    office, peer = scripted
+    wait_until(lambda: frames_after(b"250") == ["Query"])
+    wait_until(lambda: frames_after(b"250", PAST_FRESHNESS) == ["Look", "Query"])
+    for _ in range(5):
+        assert frames_after(bytes(9000)) != ["Query"]
+
+
+def test_an_older_office_is_asked_once_the_seeds_confirm_it(net, scripted):
+    office, peer = scripted
+    office.unique = False
+    assert sell(peer) == ["ok"] and office.heard == ["Liveliness", "Query"]
+    assert office.link.wait_end()
+    Office(net)
+    wait_until(lambda: sell(peer) == ["ok", "ok"])
+
+
+@pytest.mark.slow
+def test_the_asker_closes_an_idle_connection(scripted):
+    office, peer = scripted
+    assert sell(peer) == ["ok"] and office.link.wait_end()
+
+
+# --- the office, with an asker that writes the frames itself
+
+def send(conn, kind, **fields):
+    conn.send_bytes(client.frame({"type": kind, **fields}))
+    return conn.recv()
+
+
+def verdict(conn, within_ms=T * 1000):
+    return send(conn, "Query", name="ping", within_ms=within_ms)["verdict"]
+
+
+@contextlib.contextmanager
+def kept(office):
+    with client.Conn(office.listen) as conn:
+        offer = send(conn, "Liveliness", nonce=1, queries=True, keeps=True)
+        assert (offer["unique"], offer["about"]) == (True, "office")
+        assert verdict(conn) == "ok"
+        yield conn
+
+
+def says_farewell(conn):
+    return conn.recv().fields == {"type": "Answer", "verdict": "expired"} and conn.ends()
+
+
+def lone_office(net, **settings):
+    net.start_seeds(1, **settings)
+    return gather(net, machine(net, "office"))[0]
+
+
+def test_the_office_counts_a_deadline_from_its_last_reply(net):
+    def is_in_time_after(request):
+        with kept(office) as conn:
+            time.sleep(0.3)
+            request(conn)
+            return verdict(conn, within_ms=300) == "ok"
+    office = lone_office(net)
+    assert not is_in_time_after(lambda conn: None)
+    wait_until(lambda: is_in_time_after(verdict))
+    wait_until(lambda: is_in_time_after(lambda conn: conn.ask("Look")))
+
+
+def test_kept_connections_take_no_place_and_end_with_a_proof(net):
+    office = lone_office(net, peer__max_connections=16)
+    with contextlib.ExitStack() as stack:
+        conns = [stack.enter_context(kept(office)) for _ in range(20)]
+        conns[0].send("Peer Request", neighbors=0, **net.fake().who)
+        with pytest.raises(client.Ended):
+            conns[0].recv()
+        office.down()
+        assert all(map(says_farewell, conns[1:]))
+
+
+def test_an_office_that_is_short_of_descriptors_keeps_no_connection(net):
+    net.start_seeds(1)
+    office = machine(net, "office")
+    office.prefix[:0] = ["prlimit", "--nofile=48"]
+    with kept(office.up()) as conn, within(8):
+        assert says_farewell(conn)
+
+
+@pytest.mark.slow
+def test_the_office_closes_an_idle_connection(net):
+    with kept(lone_office(net)) as conn:
+        assert says_farewell(conn)
+
+
+def test_a_namesake_ends_a_busy_connection(net):
+    office = lone_office(net, seed__period="500ms")
+    with kept(office) as conn:
+        net.fake().register(net.seeds[0], about="office role=copy")
+        wait_until(lambda: verdict(conn) == "expired")
+
+
+def test_a_revoked_key_ends_a_kept_connection(net):
+    old, new = new_key(net), new_key(net)
+    net.set_key(old, new)
+    office = lone_office(net)
+    with kept(office) as conn:
+        net.set_key(new)
+        office.process.send_signal(signal.SIGHUP)
+        with pytest.raises(client.Ended):
+            conn.recv()
