@@ -32,6 +32,7 @@ from pathlib import Path
 
 import calls
 import deployment
+import distant_calls
 import distribution
 import durable
 import extras
@@ -52,7 +53,7 @@ from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
-          "query": calls.query, "numbered": calls.numbered,
+          "query": calls.query, "distant-query": distant_calls.query, "numbered": calls.numbered,
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "updates": updates.updates, **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}

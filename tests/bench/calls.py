@@ -21,7 +21,7 @@ from network import Failed
 from rows import Bar, Row
 
 CALLS_SHARE = 4  # a turn has this part of Sizes.large
-PAUSE_MS = 1100  # longer than a daemon reuses its member list
+PAUSE_MS = 1100  # longer than a daemon keeps idle threads
 PAUSES = 3  # in a turn
 
 
@@ -41,13 +41,13 @@ class Hosts(Daemons):
         super().close()
         self.sockets.cleanup()
 
-    def environment(self):
+    def environment(self, host=0):
         return ["env", f"LD_LIBRARY_PATH={self.programs}/lib", f"PYTHONPATH={self.programs}/lib"]
 
     def program(self, host):
         client = build_client(self.given.out, "seedpeer_caller", *seedpeer_flags(self.given),
                               main="calls")
-        return [*self.environment(), *client, f"host{host}.ini"]
+        return [*self.environment(host), *client, f"host{host}.ini"]
 
 
 def nats_program(given, port):
@@ -126,9 +126,9 @@ def row(group, title, unit, results, bar=None):
                bar=bar if reference else None, values=results["ours"], references=reference)
 
 
-QUERIES = (("a query to one machine / NATS", in_sequence, Bar("ratio", "<=", 10, 2)),
-           ("a query after a pause / NATS", after_pause, Bar("ratio", "<=", 10, 2)),
-           ("a query from Python / NATS from C", from_python, None))
+QUERIES = (("a query to one machine / NATS", in_sequence, Bar("ratio", "<=", 1, 0.7)),
+           ("a query after a pause / NATS", after_pause, Bar("ratio", "<=", 1.6, 1)),
+           ("a query from Python / NATS from C", from_python, Bar("ratio", "<=", 1.6, 1)))
 
 
 def query(given):
