@@ -5,7 +5,7 @@ import os
 import bad_days_fleet
 import pytest
 from net import wait_until
-from routers import shops
+from routers import all_answer, shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts,
               pytest.mark.skipif(not os.access("/dev/net/tun", os.R_OK | os.W_OK),
@@ -37,13 +37,23 @@ def test_slow_is_not_reported_as_absent_queued_or_dead(net):
         assert b"  left  edge" in follower.out()
 
 
-def test_a_shop_notices_that_its_line_has_become_long(net):
+def test_a_laptop_notices_that_its_line_has_become_long(net):
+    with shops(net, 1, 0) as (network, servers, _):
+        laptop = bad_days_fleet.Machine(net, network, len(servers), "laptop")
+        # As in a large network, it does not ask the seeds for more neighbors.
+        laptop.configure({"liveness.interval": "1s", "peer.remember": "no",
+                          "overlay.repair": "1h", "overlay.repair_max": "1h"})
+        laptop.up()
+        wait_until(lambda: all_answer(laptop, 4), 40)
+        network.delay_line(laptop.number, 400, loss_percent=0)
+        wait_until(lambda: not laptop.run("members", "--all").stderr, 30, "a complete list")
+
+
+def test_a_distant_shop_traces_through_its_daemon(net):
     with shops(net, 1, 1) as (network, _, (till,)):
-        till.configure({"liveness.interval": "1s"})
+        network.delay_line(till.number, 20, loss_percent=0)
         till.up()
-        wait_until(lambda: till.is_relayed() and till.status()["neighbors"] == 3, 40)
-        network.delay_line(till.number, 250, loss_percent=0)
-        wait_until(lambda: not till.run("members", "--all").stderr, 30, "a complete list")
+        wait_until(lambda: till.is_relayed() and all_answer(till, 4), 40)
         traced = till.run("trace", "x")
         assert (traced.returncode, traced.stderr) == (0, b"")
-        assert traced.stdout.startswith(b"4 of 4 peers have it")
+        assert traced.stdout.decode().splitlines()[1].endswith(till.name)
