@@ -3,6 +3,7 @@
 #include "io/transport/dial.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
+#include "io/transport/distance.h"
 #include "io/transport/seed_talk.h"
 
 #include <stdlib.h>
@@ -284,7 +285,9 @@ static void *follow_seed(void *arg)
 		log_trouble(s, e);
 		end_round(s, e);
 	} while (waker_sleep(&s->waker, clock_ms() + pause_ms) != ERR_STOPPED);
-	if (!s->tried && s->watch->enough_ms != INT64_MAX)
+	/* A distant seed that was not awaited may just have lost a packet. */
+	if (!s->tried && s->watch->enough_ms != INT64_MAX &&
+	    clock_ms() >= s->watch->started_ms + distance_connect_ms(TALK_ROUNDS))
 		log_trouble(s, ERR_TIMEOUT);
 	if (s->connected)
 		talk_close(&s->talk);

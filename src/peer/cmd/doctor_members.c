@@ -31,7 +31,8 @@ struct dial {
 	struct addr neighbors[LINK_SLOTS]; /* of run_look; the rest are none */
 };
 
-/* Tries the primary key only, as a daemon does at first. */
+/* Dials as a daemon does at first: with the primary key only, and directly once
+ * more if a seed was quicker, as after a lost packet. */
 static void run_dial(struct job *job, struct waker *w, bool stopped)
 {
 	struct dial *d = (void *)job;
@@ -40,7 +41,7 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	struct message reply;
 	struct dialing how = { &g, &id->addr, w,
 			       d->options->config->overlay.dial_timeout_ms,
-			       .reply = &reply };
+			       .lasting = true, .reply = &reply };
 	struct talk t;
 
 	d->error = stopped ? ERR_STOPPED : dial_open(&t, &how);
