@@ -111,7 +111,7 @@ static enum offer judge(struct attach *a, const struct msg_peer_reply *m,
 	if (*fault != NULL)
 		return OFFER_UNFIT;
 	if (name != NULL)
-		distance_note(m->time_ms);
+		distance_note(m->rtt_ms);
 	if (!a->profile->subscribes || !m->require_signed ||
 	    a->config->security.require_signed)
 		return OFFER_FULL;

@@ -3,6 +3,7 @@
 #include "engine/content/content_impl.h"
 
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 #include "engine/member/hub/hub.h"
 
 #include <sys/param.h>
@@ -48,7 +49,8 @@ static bool note(struct copies *all, const struct msg_file *m,
 	*received = m->received;
 	return m->state == FILE_FETCHING ||
 	       (m->state == FILE_UNKNOWN &&
-		clock_ms() < all->began_ms + RECORD_MS);
+		clock_ms() < all->began_ms + RECORD_MS +
+				     distance_ms(DISTANCE_ACK));
 }
 
 static void run(struct job *job, struct waker *w, bool stopped)

@@ -47,7 +47,7 @@ void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 {
 	struct hub *hub = c->client.me->hub;
 	int left_ms = clock_left(c->request->deadline_ms);
-	int64_t until_ms = clock_ms() + MIN(left_ms / 2, ACKS_PATIENCE_MS);
+	int64_t until_ms = clock_ms() + acks_patience_ms(left_ms);
 
 	for (;;) {
 		struct outlook node = hub_outlook(hub);
