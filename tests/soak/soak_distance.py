@@ -116,7 +116,7 @@ def doctor(site):
 
 
 def trace(site):
-    site.peer("trace", r"^(\d+) of \1 peers have it\n", line="hello", needs_key=True)
+    site.peer("trace", r"^(\d+) of \1 peers have it\n", line="hello")
 
 
 def start_agents(site):

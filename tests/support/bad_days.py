@@ -6,6 +6,9 @@ troubled machine, and delta its troubled neighbor. Alpha and edge take turns to 
 A row is a function with @row. It prepares on a healthy network, calls day.begin(), checks the
 results on the machines, and states with day.allow() what must cross edge's line. A column is a
 subclass of Day. Every cell also fails if a healthy link is dropped, or the line carries too much.
+
+The columns long_round_trip_MS have no fault but the distance, so their cells also fail for any
+warning. Only they run the rows with @distant_row, which allow no more time than the defaults do.
 """
 
 import base64
@@ -15,20 +18,23 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import threading
 import time
 
 import bad_days_fleet
 import pytest
 import years
+from bad_days_fleet import warnings
 from deploy_operator import finish
 from hosts import ROUTER
 from name_server import SILENT, NameServer
-from net import PEER, SLOW, wait_until, within
+from net import BIN, PEER, SLOW, wait_until, within
 from old_messages import fill_stores
 from releases import VERSIONS, only
 
 ROWS, COLUMNS = {}, {}
+DISTANT_ROWS = set()
 STEP_SECONDS = 90 * SLOW
 LINKS = len(bad_days_fleet.NAMES) - 1
 
@@ -54,7 +60,7 @@ def text(size):
 
 
 class Day:
-    """One cell. A column overrides these attributes, and the four methods after __init__."""
+    """One cell. A column overrides these attributes, and the five methods after __init__."""
 
     keys = 10_000  # in the table of a machine that returns
     return_seconds = STEP_SECONDS
@@ -63,8 +69,9 @@ class Day:
     interrupts = False
     slow = False  # edge's line
 
-    def __init_subclass__(cls, name):
-        COLUMNS[name] = cls
+    def __init_subclass__(cls, name=None):
+        if name:
+            COLUMNS[name] = cls
 
     def __init__(self, net, network, released, cleanup):
         self.hosts, self.released, self.cleanup = network, released, cleanup
@@ -83,6 +90,9 @@ class Day:
 
     def meanwhile(self):
         """Runs repeatedly while the row waits."""
+
+    def judge(self, process):
+        """Checks what a command has said, after its end."""
 
     def finish(self):
         """Ends the column's own activity, and checks its results."""
@@ -148,6 +158,7 @@ class Day:
         process = machine.command(*options, f"--wait={seconds:g}")
         self.wait(lambda: not process.running(), f"{options[0]} ends", 0.02, seconds + 30)
         assert process.wait() != 0 or time.monotonic() - began < seconds, "success took all --wait"
+        self.judge(process)
         return process
 
     def succeed(self, machine, *options):
@@ -215,13 +226,13 @@ class SlowUplink(Day, name="slow_uplink"):
         self.hosts.limit_line(self.edge.number, "8mbit", "128kbit")
 
 
-class LongRoundTrip(Day, name="long_round_trip"):
+class LongRoundTrip(Day, name="long_round_trip_1500"):
+    """So long and lossy a line may cause warnings. See DistantShop for the usual distances."""
+
     slow = True
 
     def spoil(self):
-        if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
-            pytest.skip("needs /dev/net/tun")
-        self.hosts.delay_line(self.edge.number, 750, loss_percent=2)
+        self.edge.set_distance(1500, loss_percent=2)
 
 
 class SteadyWriter(Day, name="steady_writer"):
@@ -343,6 +354,63 @@ class BehindRouter(Day, name="behind_router"):
         assert self.edge.is_relayed()
 
 
+class DistantShop(BehindRouter):
+    """Edge is a shop, far from healthy servers. Every warning is false."""
+
+    slow = True
+    round_trip_ms, loss_percent = 0, 1
+    attempts = 1  # of a step. Distance spoils each of them, and a busy machine only some.
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.faults = []
+
+    def start(self, **how):
+        """The shop has never had a short line."""
+        self.edge.set_distance(self.round_trip_ms, self.loss_percent)
+        super().start(**how)
+
+    def round_trips(self, count):
+        return count * self.round_trip_ms / 1000
+
+    def judge(self, process):
+        self.faults += [f"false warning: {line}" for line in warnings(process.err())]
+
+    def step(self, function, *arguments):
+        """Records a failure and goes on, so that one run shows all faults."""
+        for _ in range(self.attempts):
+            try:
+                return function(*arguments)
+            except AssertionError as error:
+                fault = str(error).partition("\nassert ")[0]
+        self.faults.append(fault)
+
+    def output(self, *words):
+        """Runs `peer` on edge with the default --wait. It must succeed without a warning."""
+        self.budget += (2 + LINKS) * ASK_BYTES
+        done = self.edge.run(*words)
+        out, err = done.stdout.decode(), done.stderr.decode()
+        assert done.returncode == 0 and not warnings(err), (
+            f"{' '.join(words)}: status {done.returncode}\n{out}{err}")
+        return out
+
+    def finish(self):
+        assert not self.faults, "\n".join(self.faults)
+        self.wait(self.edge.is_relayed, "edge is relayed")
+
+
+class SameContinent(DistantShop, name="long_round_trip_80"):
+    round_trip_ms = 80
+
+
+class OtherContinent(DistantShop, name="long_round_trip_300"):
+    round_trip_ms = 300
+
+
+class Satellite(DistantShop, name="long_round_trip_650"):
+    round_trip_ms = 650
+
+
 class Cloud(BehindRouter, name="cloud"):
     """All other machines are behind 1:1 NAT, so edge cannot dial their addresses."""
 
@@ -444,6 +512,15 @@ def row(function):
     return function
 
 
+def distant_row(function):
+    DISTANT_ROWS.add(function.__name__)
+    return row(function)
+
+
+def is_listed(day):
+    return "edge" in {member.get("name") for member in day.alpha.ask("--members")}
+
+
 def start_readers(day):
     readers = {machine: machine.command("--receive") for machine in day.machines}
     for machine in day.machines:
@@ -517,8 +594,7 @@ def query(day):
     day.start()
     day.begin()
     for asker in day.turns:
-        day.wait(lambda: "edge" in {m["name"] for m in day.alpha.ask("--members")},
-                 "the seeds list edge")
+        day.wait(lambda: is_listed(day), "the seeds list edge")
         data = day.payload(20_000, 2 * day.asked_over_line(asker) * QUERY_COPIES)
         good = day.ask_all(asker, "ok", "--query", "echo", data,
                            may_fail=[day.edge] if day.interrupts else [])
@@ -578,6 +654,7 @@ def deploy(day):
                              "--wait", 20 * SLOW if day.frozen else STEP_SECONDS)
         day.wait(lambda: not push.running(), "the push ends", 0.02, 2 * STEP_SECONDS)
         outcome = finish(push)
+        day.judge(push)
         assert outcome.status == (0 if able == day.machines else 1), outcome.summary
         for m in day.machines:
             has_it = m.file("site") == m.file("loaded") == data
@@ -599,6 +676,8 @@ def catch_up(day, table, has_table):
                  "edge has all values")
     day.wait(lambda: day.edge.file("app.site") == site and message in day.edge.file("messages"),
              "edge has run its hooks")
+    if not table:  # --all cannot know of a new machine before it has registered
+        day.wait(lambda: is_listed(day), "the seeds list edge")
     for writer in day.turns:
         roll_out(day, writer, f"written by {writer.name}")
 
@@ -624,7 +703,108 @@ def new_machine(day):
     catch_up(day, {}, has_table)
 
 
+@distant_row
+def morning(day):
+    """A shop reads a price as soon as its daemon runs: on its first day, and after a night."""
+    def close_shop():
+        if day.edge.is_up():
+            day.disturbed.add(day.edge.status()["address"])
+            day.edge.down()
+
+    def open_shop():
+        close_shop()
+        shutil.rmtree(day.edge.state, ignore_errors=True)
+        day.budget += START_BYTES  # it first tries without a relay
+        day.boot(day.edge)
+        done = day.edge.run("get", "price")  # a new machine may be told to try again
+        err = done.stderr.decode()
+        assert "absent" not in err and (done.returncode or not warnings(err)), f"first get: {err}"
+        assert done.returncode != 1 and done.stdout in (b"", b"199"), f"first get: {err}"
+
+    def read_new_price():
+        day.wait(lambda: day.edge.status().get("values_complete"), "edge has all values")
+        close_shop()
+        still_listed = is_listed(day)
+        price = text(8)
+        day.succeed(day.alpha, "--put", "price", price)
+        day.wait(lambda: all(m.get("price") == price for m in others), "the others have the price")
+        day.boot(day.edge)
+        assert day.output("get", "price") == price, "get: an old value after the start"
+        assert not still_listed, "the shop has stopped without telling the seeds"
+
+    others = day.machines[:-1]
+    day.start(edge=False, values={"price": "199"})
+    day.begin()
+    day.step(open_shop)
+    day.step(read_new_price)
+
+
+def list_all(day, *words):
+    """The command must list each of the other machines as live."""
+    rows = [json.loads(line) for line in day.output(*words, "--all", "--json").splitlines()]
+    live = {row.get("name") for row in rows if row.get("result", "ok") == "ok"
+            and not row.get("absent") and not row.get("unreachable")}
+    missed = {machine.name for machine in day.machines[:-1]} - live
+    assert not missed, f"{words[0]} --all: {sorted(missed)} are not live in {rows}"
+
+
+@distant_row
+def roll_call(day):
+    day.start()
+    day.begin()
+    for words in ["members"], ["query", "ping"], ["put", "site", "1", "--confirm"]:
+        day.step(list_all, day, *words)
+
+
+@distant_row
+def laptop(day):
+    """Edge is not remembered, so it is no machine and others expect no files from it."""
+    def upload():
+        (day.edge.directory / "site").write_text(day.payload(40_000, LINKS * FILE_COPIES))
+        day.output("upload", "site", f"--wait={4 * SLOW + day.round_trips(12):g}")
+
+    day.edge.configure({"peer.remember": "no"})
+    day.start(edge=False)
+    day.boot(day.edge)
+    day.wait(lambda: day.edge.status().get("neighbors") == LINKS, "the laptop is linked")
+    day.begin()
+    day.step(list_all, day, "members")
+    day.step(list_all, day, "query", "ping")
+    day.step(upload)
+
+
+TILL = """import seedpeer, sys, time
+with seedpeer.Peer({"receive": False}) as peer:
+    for pause, timeout in (0, 60), (1.5, float(sys.argv[1])), (0, float(sys.argv[1])):
+        time.sleep(pause)
+        answer = peer.query("echo", "tea", machine="alpha", timeout=timeout)
+        print(answer.members[0].data.decode() if answer else answer.summary)
+"""
+
+
+@distant_row
+def price_check(day):
+    """After its first query, a till allows one second, as in the manual, or three round trips."""
+    def sell():
+        day.budget += 3 * 2 * ASK_BYTES
+        timeout = max(SLOW, day.round_trips(3))
+        done = day.edge.net.run(*day.edge.prefix, sys.executable, "-B", "-c", TILL, str(timeout),
+                                env={"PYTHONPATH": str(BIN / "lib")})
+        said = (done.stdout + done.stderr).decode()
+        assert said == "tea\n" * 3, f"queries with timeout={timeout:g}:\n{said}"
+
+    day.loss_percent = 0  # a lost packet would be a true reason for a timeout
+    day.start()
+    day.begin()
+    day.step(sell)
+
+
 # --- running cells
+
+def all_cells():
+    return [(task, condition) for task in ROWS for condition, column in COLUMNS.items()
+            if task not in DISTANT_ROWS or issubclass(column, DistantShop)]
+
 
 def make_test(cells, **attributes):
     """Returns a test of these (row, column) pairs. Its module needs the fixture `released`.

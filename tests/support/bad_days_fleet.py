@@ -23,10 +23,9 @@ mv incoming "$SEEDPEER_VALUE_KEY"
     "queries.echo": "tee -a queries\n",
 }
 # What a command may say on stderr while all is well.
-NO_WARNING = re.compile(r"""(peer|deploy):\ (\d+)\ of\ \2\ (members|machines)\ [\w ]+
-                          | deploy:\ changed:\ [\w ]+
-                          | (\d+)\ of\ \4\ peers\ have\ it | .*\ hops?\ .*\ ms.*  # a trace
-                         """, re.X)
+NO_WARNING = re.compile(r"(peer|deploy): (\d+) of \2 (members|machines) [\w .]+"
+                        r"(; the value goes to all machines)?"
+                        r"|deploy: changed: [\w ]+|.* this is how a seed sees this peer")
 
 
 def warnings(stderr):
@@ -75,7 +74,7 @@ class Machine(LocalHost):
         self.process = self.daemon(program=self.program, env=self.daemon_env)
 
     def down(self):
-        assert self.process is None or self.process.ends(seconds=20) == 0
+        assert self.process.ends(seconds=20) == 0
 
     def is_up(self):
         return self.process is not None and self.process.running()

@@ -7,22 +7,26 @@ from releases import released  # noqa: F401
 CELLS = [
     ("put_and_get", "slow_link"),
     ("send_and_receive", "restart"),
-    ("query", "long_round_trip"),
+    ("query", "long_round_trip_1500"),
     ("applied", "steady_writer"),
     ("put_and_get", "frozen_neighbor"),
     ("absence", "slow_uplink"),
     ("confirm", "restored_state"),
+    ("morning", "long_round_trip_80"),
     ("query", "behind_router"),
     ("upload_and_download", "restart"),
+    ("laptop", "long_round_trip_650"),
     ("deploy", "behind_router"),
     ("upload_and_download", "cloud"),
     ("send_and_receive", "full_stores"),
+    ("roll_call", "long_round_trip_300"),
     ("absence", "changed_address"),
+    ("price_check", "long_round_trip_300"),
     ("confirm", "silent_name_server"),
     ("new_machine", "five_years_old"),
     ("new_machine", "last_release"),
 ]
-test_cell = make_test(CELLS, keys=10_000)
+test_cell = make_test(CELLS, keys=10_000, attempts=4)
 
 
 def test_the_sample_has_every_row_and_column():
