@@ -91,14 +91,23 @@ static bool report_copy(void *session, uint64_t done)
 	return report(s, &ok);
 }
 
+/* Returns whether the daemon is starting, and its first neighbor may yet come. */
+static bool awaits_neighbor(struct values *v)
+{
+	struct value_outlook o = values_outlook(v);
+
+	return o.exchange == EXCHANGE_STARTING ||
+	       (o.exchange == EXCHANGE_JOINING && o.company != VALUES_SHARED);
+}
+
 static bool await_copy(struct session *s, const struct file_ref *ref,
 		       int64_t wait_ms)
 {
 	int64_t deadline_ms = clock_ms() + wait_ms;
 
 	s->file.size = ref->size;
-	while (values_outlook(s->me->values).exchange <= EXCHANGE_JOINING &&
-	       clock_ms() < deadline_ms && report(s, &ok))
+	while (awaits_neighbor(s->me->values) && clock_ms() < deadline_ms &&
+	       report(s, &ok))
 		session_wait(s, VALUES_TICK_MS);
 	return content_await_copy(s->me->content, ref, wait_ms, s->waker,
 				  report_copy, s);
