@@ -1,6 +1,7 @@
 #include "peer/serve.h"
 
 #include "engine/gateway/local.h"
+#include "engine/client/attach.h"
 #include "engine/hooks/check.h"
 #include "engine/hooks/hooks.h"
 #include "engine/hooks/members.h"
@@ -168,6 +169,18 @@ int give_up(const struct options *o, int status)
 	return status;
 }
 
+/* A trace joins as a member of its own. Behind a distant router, it would need
+ * most of --wait to find out what the daemon knows already. */
+static void relay_like_daemon(struct options *o)
+{
+	struct attach a = { 0 };
+
+	if (config_may_relay(&o->config) && !o->listen_given &&
+	    attach_probe(options_profile(o), &a) &&
+	    addr_is_relayed(&a.daemon.addr) && distance_ms(1) > 0)
+		o->config.peer.relay = RELAY_MODE_YES;
+}
+
 int serve(struct options *o)
 {
 	static struct published published;
@@ -180,6 +193,8 @@ int serve(struct options *o)
 
 	if (status >= 0)
 		return status;
+	if (o->trace && !o->own_peer)
+		relay_like_daemon(o);
 	mutex_init(&published.mu);
 	po.published = o->confirm ? &published : NULL;
 	po.given = given.count > 0 ? &given : NULL;

@@ -8,7 +8,6 @@
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
-#include "io/transport/distance.h"
 #include "peer/cmd/machines.h"
 #include "peer/delegation.h"
 #include "engine/query/round.h"
@@ -222,17 +221,6 @@ int remote_forget(const struct options *o)
 	return status;
 }
 
-/* Returns whether a trace is better left to the daemon: a member of its own
- * would need most of --wait to find that it is behind NAT. */
-static bool traces_from_afar(const struct options *o)
-{
-	struct attach a = { 0 };
-
-	return o->trace && !o->own_peer && !o->listen_given &&
-	       attach_probe(options_profile(o), &a) &&
-	       addr_is_relayed(&a.daemon.addr) && distance_ms(1) > 0;
-}
-
 int remote_inspect(const struct options *o, const struct given *given)
 {
 	const char *verb = verb_of(o);
@@ -242,8 +230,7 @@ int remote_inspect(const struct options *o, const struct given *given)
 	int status;
 
 	/* A missing key file is a configuration error for every user. */
-	if (verb == NULL ||
-	    !(trust_lacks_key(&o->config) || traces_from_afar(o)) ||
+	if (verb == NULL || !trust_lacks_key(&o->config) ||
 	    (access(o->config.security.key_file, F_OK) != 0 && errno != EACCES))
 		return -1;
 	if (o->all && !knows_machines(o))

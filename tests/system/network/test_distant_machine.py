@@ -1,6 +1,7 @@
 """Machines whose round trip to the servers exceeds the time limits for a LAN."""
 
 import os
+import re
 
 import bad_days_fleet
 import pytest
@@ -49,11 +50,11 @@ def test_a_laptop_notices_that_its_line_has_become_long(net):
         wait_until(lambda: not laptop.run("members", "--all").stderr, 30, "a complete list")
 
 
-def test_a_distant_shop_traces_through_its_daemon(net):
+def test_a_trace_in_a_distant_shop_is_relayed_at_once(net):
     with shops(net, 1, 1) as (network, _, (till,)):
         network.delay_line(till.number, 20, loss_percent=0)
         till.up()
         wait_until(lambda: till.is_relayed() and all_answer(till, 4), 40)
         traced = till.run("trace", "x")
         assert (traced.returncode, traced.stderr) == (0, b"")
-        assert traced.stdout.decode().splitlines()[1].endswith(till.name)
+        assert re.match(rb"5 of 5 peers have it\n\[febf:\S+ +0 hops", traced.stdout)
