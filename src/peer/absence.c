@@ -6,10 +6,8 @@
 #include "engine/values/machines.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #define WAIT_MS 450 /* for a census, from its start */
-#define FAR_MAX_MS 4000 /* added at most, well within the timeout of a scrape */
 #define PERIOD_MIN_MS 5000
 #define PERIOD_MEMBER_MS 60 /* limits the load if all daemons are scraped */
 /* If a census takes longer than WAIT_MS, the request that started it gets the
@@ -18,6 +16,7 @@
 #define REPEAT_MS 85000    /* plus the period */
 #define INTEREST_MS 600000 /* repeat this long after a request */
 #define LEAD_MS 2000       /* count this long before an expected request */
+#define LEAD_ROUNDS 16     /* and for the list, and a search through a relay */
 
 struct absence {
 	struct job job; /* must be first */
@@ -32,12 +31,6 @@ struct absence {
 	bool running, counting, stopped, valid;
 	struct snapshot list;
 };
-
-/* Returns what distance adds to a census: the list, and a search by relay. */
-static int64_t far_ms(void)
-{
-	return MIN(distance_ms(16), FAR_MAX_MS);
-}
 
 /* Returns the minimum time between two censuses. */
 static int64_t period_locked(const struct absence *a) NEEDS(a->mu)
@@ -60,7 +53,7 @@ static void begin_locked(struct absence *a) NEEDS(a->mu)
 static int64_t due_locked(const struct absence *a) NEEDS(a->mu)
 {
 	int64_t earliest_ms = a->counted_ms + period_locked(a);
-	int64_t ahead_ms = a->expected_ms - LEAD_MS - far_ms();
+	int64_t ahead_ms = a->expected_ms - LEAD_MS - distance_ms(LEAD_ROUNDS);
 
 	return ahead_ms >= earliest_ms && ahead_ms < earliest_ms + REPEAT_MS
 		       ? ahead_ms
@@ -131,8 +124,7 @@ static bool ask_locked(struct absence *a) NEEDS(a->mu)
 	}
 	while (a->running && a->counting &&
 	       (!a->valid || age_ms >= 2 * period_ms) &&
-	       cond_wait_until(&a->changed, &a->mu,
-			       a->started_ms + WAIT_MS + far_ms()))
+	       cond_wait_until(&a->changed, &a->mu, a->started_ms + WAIT_MS))
 		continue;
 	return a->valid;
 }
