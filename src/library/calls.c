@@ -291,23 +291,40 @@ int seedpeer_confirm_value(seedpeer *p, const char *key,
 	return rc < 0 ? rc : seedpeer_finish_results(task_await(t), take, ctx);
 }
 
+static void release(void *p)
+{
+	life_release(p);
+}
+
+/* Runs on the caller's thread, because a task's would cost a fifth of the time.
+ * That thread may be cancelled, and may have a small stack. */
+static __attribute__((noinline)) int
+query_here(seedpeer *p, const char *name, struct bytes data,
+	   const struct seedpeer_selection *s, int timeout_ms, char **json)
+{
+	struct draft d;
+
+	draft_begin(&d, p, RPC_QUERY, data, timeout_ms);
+	add(&d, "name", name);
+	add_selection(&d, s);
+	draft_end(&d);
+	if (d.rc == 0) {
+		life_retain(p);
+		pthread_cleanup_push(release, p);
+		d.rc = ask_call(p, d.text.data, d.timeout_ms, &p->stopped, json);
+		pthread_cleanup_pop(1);
+	}
+	buf_free(&d.text);
+	return d.rc;
+}
+
 int seedpeer_query(seedpeer *p, const char *name, const void *data, size_t size,
 		   const struct seedpeer_selection *s, int timeout_ms,
 		   seedpeer_result_taker *take, void *ctx)
 {
-	struct draft d;
 	char *json = NULL;
+	int rc = query_here(p, name, (struct bytes){ data, size }, s,
+			    timeout_ms, &json);
 
-	draft_begin(&d, p, RPC_QUERY, (struct bytes){ data, size }, timeout_ms);
-	add(&d, "name", name);
-	add_selection(&d, s);
-	draft_end(&d);
-	if (d.rc == 0) { /* a task's thread would cost a fifth of the time */
-		life_retain(p);
-		d.rc = ask_call(p, d.text.data, d.timeout_ms, &p->stopped,
-				&json);
-		life_release(p);
-	}
-	buf_free(&d.text);
-	return take_results(d.rc, json, take, ctx);
+	return take_results(rc, json, take, ctx);
 }

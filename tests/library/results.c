@@ -2,7 +2,10 @@
  * has the tag role=web, and gives the query `echo` to a socket. */
 #include "check.h"
 
+#include <dlfcn.h>
 #include <poll.h>
+#include <pthread.h>
+#include <unistd.h>
 
 static const struct seedpeer_selection alpha = {
 	.machines = (const char *const[]){ "alpha", NULL }
@@ -118,6 +121,29 @@ static void make_mistakes(seedpeer *p)
 	FAILS(seedpeer_last_number(p, "till", 0, NULL), EINVAL, "time limit");
 }
 
+static void *ping_alpha(void *p)
+{
+	OK(ping(p, "alpha", "role=web"));
+	return NULL;
+}
+
+/* A query runs on its caller's thread. Sanitizers need a larger stack. */
+static void ask_from_a_small_stack(seedpeer *p)
+{
+	size_t size = (size_t)sysconf(_SC_THREAD_STACK_MIN);
+	pthread_attr_t attributes;
+	pthread_t thread;
+
+	if (dlsym(RTLD_DEFAULT, "__sanitizer_print_stack_trace") != NULL ||
+	    size < 16384)
+		size = 1048576;
+	CHECK(pthread_attr_init(&attributes) == 0 &&
+	      pthread_attr_setstacksize(&attributes, size) == 0 &&
+	      pthread_create(&thread, &attributes, ping_alpha, p) == 0 &&
+	      pthread_join(thread, NULL) == 0);
+	pthread_attr_destroy(&attributes);
+}
+
 int main(void)
 {
 	seedpeer *p = seedpeer_new();
@@ -128,6 +154,7 @@ int main(void)
 	publish(p);
 	answer(p);
 	make_mistakes(p);
+	ask_from_a_small_stack(p);
 	/* The handle ends with a query in its queue, and an abandoned task. */
 	OK(seedpeer_begin_query(p, "echo", NULL, 0, &alpha, -1, &t));
 	CHECK(poll(&(struct pollfd){ seedpeer_fd(p), POLLIN, 0 }, 1,
