@@ -38,9 +38,11 @@ static enum probe_outcome from_error(enum err e)
 }
 
 /* Replies to other questions, and all other messages, are passed over. */
-static enum err ask(struct talk *t, int64_t deadline_ms, struct identity *found)
+static enum err ask(struct talk *t, bool namesake, int64_t deadline_ms,
+		    struct identity *found)
 {
-	struct message m = { .type = MSG_LIVELINESS }, got;
+	struct message m = { MSG_LIVELINESS, .liveliness.namesake = namesake };
+	struct message got;
 	uint64_t nonce;
 	enum err e;
 
@@ -94,7 +96,7 @@ enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 			log_event(log, LOG_INFO, KIND_LIVELINESS, WAY_OUT,
 				  "Liveliness", to,
 				  "checking that it is alive and reachable");
-			e = ask(&t, end_ms, found);
+			e = ask(&t, limits->namesake, end_ms, found);
 		}
 		talk_close(&t);
 		o = from_error(e);

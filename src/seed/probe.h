@@ -24,6 +24,7 @@ struct probe_limits {
 	int64_t connect_ms; /* for connecting, at most total_ms */
 	int64_t reply_ms;   /* then for the answer, and the greeting before */
 	int64_t total_ms;   /* for both together */
+	bool namesake;      /* see struct msg_liveliness */
 };
 
 /* The waker watches nothing afterwards. */

@@ -101,7 +101,7 @@ static enum probe_outcome probe(struct seed *s, struct identity *id,
 				struct waker *w)
 {
 	int64_t ms = s->config->seed.verify_connect_ms;
-	struct probe_limits limits = { ms, ms, 2 * ms };
+	struct probe_limits limits = { ms, ms, 2 * ms, false };
 	struct identity found;
 	enum probe_outcome outcome =
 		probe_run(NULL, &s->to_peers, &id->addr, w, &limits, &found);

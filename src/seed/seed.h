@@ -128,5 +128,8 @@ enum err MUST_CHECK verify_submit(struct seed *s, const struct identity *id,
 /* Begins a check for every run whose lease has lapsed, as far as there is
  * room: half of the queue is left to Deaths. The sweeper's. */
 void verify_lapsed(struct seed *s);
+/* Tells a run in the background that its name is no longer unique (R32). If that
+ * fails, the run learns it when it renews. Any thread, without registry.mu. */
+void verify_tell_namesake(struct seed *s, const struct identity *id);
 
 #endif

@@ -56,7 +56,7 @@ static enum probe_outcome look(struct check *c, struct waker *w,
 	for (int tries = 0;; tries++) {
 		int64_t ms = tries == 0 ? first_ms : role.verify_connect_ms;
 		struct probe_limits limits = { ms, role.verify_reply_ms,
-					       ms + role.verify_reply_ms };
+					       ms + role.verify_reply_ms, false };
 		enum probe_outcome o =
 			verify_look(c->seed, &c->id, w, &limits, found);
 
@@ -169,6 +169,30 @@ enum err verify_submit(struct seed *s, const struct identity *id,
 		cancel(s, id);
 	}
 	return e;
+}
+
+static void tell_run(struct job *j, struct waker *w, bool stopped)
+{
+	struct check *c = (struct check *)(void *)j;
+	int64_t ms = c->seed->config->seed.verify_reply_ms;
+	struct identity found;
+
+	if (!stopped)
+		(void)probe_run(c->seed->log, &c->seed->to_peers, &c->id.addr, w,
+				&(struct probe_limits){ ms, ms, 2 * ms, true },
+				&found);
+	free(c);
+}
+
+void verify_tell_namesake(struct seed *s, const struct identity *id)
+{
+	struct check *c = malloc(sizeof *c);
+
+	if (c == NULL)
+		return;
+	*c = (struct check){ .job.run = tell_run, .seed = s, .id = *id };
+	if (pool_submit(s->verifiers, &c->job) != ERR_OK)
+		free(c);
 }
 
 static size_t begin_lapsed(struct seed *s, struct identity *out)

@@ -299,16 +299,43 @@ static void set_about(struct registry *r, struct entry *e, char *about)
 	}
 }
 
-bool registry_is_unique(const struct registry *r, const struct addr *a,
-			const char *about)
+static uint32_t count_name(const struct registry *r, const char *about)
 {
-	const struct entry *e = entry_find(r, a);
-	bool own = e && e->about && about_compare_names(e->about, about) == 0;
 	struct addr key = name_key(about);
 	uint32_t number = host_find(r, &key);
 
+	return number != INDEX_NONE ? host_at(r, number)->count : 0;
+}
+
+static bool has_name(const struct entry *e, const char *about)
+{
+	return e && e->about && about_compare_names(e->about, about) == 0;
+}
+
+bool registry_is_unique(const struct registry *r, const struct addr *a,
+			const char *about)
+{
 	return strcspn(about, " ") > 0 &&
-	       (number == INDEX_NONE || host_at(r, number)->count == own);
+	       count_name(r, about) == has_name(entry_find(r, a), about);
+}
+
+bool registry_find_namesake(const struct registry *r, const struct identity *id,
+			    struct identity *out)
+{
+	const struct entry *own = entry_of_run(r, id);
+
+	if (!own || !own->about || strcspn(own->about, " ") == 0 ||
+	    count_name(r, own->about) != 2)
+		return false;
+	for (size_t i = 0; i < registry_count(r); i++) {
+		const struct entry *e = entry_at(r, r->dense[i]);
+
+		if (e != own && has_name(e, own->about)) {
+			*out = entry_id(e);
+			return e->incarnation != id->incarnation;
+		}
+	}
+	return false;
 }
 
 /* --- the three groups ------------------------------------------------- */

@@ -116,6 +116,10 @@ size_t registry_favor_direct(struct registry *r, const struct addr *asker,
 /* Returns whether `about` has a name, and no entry at another address has it. */
 bool registry_is_unique(const struct registry *r, const struct addr *a,
 			const char *about);
+/* Finds the other entry, if exactly two have the name of this run. Only then
+ * does it take O(entries). */
+bool registry_find_namesake(const struct registry *r, const struct identity *id,
+			    struct identity *out);
 /* All known, hidden ones included. */
 size_t registry_count(const struct registry *r);
 /* The next ones of all, up to max; *cursor is 0 at first. Between the calls the

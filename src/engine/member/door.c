@@ -109,6 +109,8 @@ static enum err answer_liveliness(struct visitor *v,
 	if (!v->known)
 		reach_note_call(v->me, &v->conn->remote,
 				!v->conn->by_seed && !m->queries && !m->files);
+	if (m->namesake)
+		seeds_note_namesake(v->me->seeds);
 	reply.liveliness_reply.files = m->files && serves_files(v);
 	if (m->queries) {
 		reply.liveliness_reply.previous = memory_previous(v->me);

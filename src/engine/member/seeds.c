@@ -195,6 +195,17 @@ bool seeds_name_is_shared(struct seeds *s)
 	return shared;
 }
 
+void seeds_note_namesake(struct seeds *s)
+{
+	int64_t until_ms = clock_ms() + 2 * s->me->config->seed.period_ms;
+
+	mutex_lock(&s->mu);
+	for (size_t i = 0; i < s->count; i++)
+		if (s->standings[i].listed)
+			s->standings[i].shared_until_ms = until_ms;
+	mutex_unlock(&s->mu);
+}
+
 const char *seeds_trouble(struct seeds *s)
 {
 	static _Thread_local char why[80];

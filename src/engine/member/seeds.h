@@ -83,6 +83,8 @@ const char *seeds_about(const struct seeds *s);
 /* Returns whether a seed has lately listed another member of that name, or is
  * too old to tell (R32). */
 bool seeds_name_is_shared(struct seeds *s);
+/* Makes that true until the seeds answer again. */
+void seeds_note_namesake(struct seeds *s);
 /* Copies that name alone, for a Peer Request or a Peer Reply. */
 void seeds_copy_name(const struct seeds *s, char out[ABOUT_MAX + 1]);
 /* Registers without the name and tags that are reserved now. Once at most. */

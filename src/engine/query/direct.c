@@ -38,7 +38,7 @@ bool direct_applies(const struct request *q)
 {
 	const char *names = q->selection.names;
 
-	return q->for_program && !q->all && *names != '\0' &&
+	return q->for_program && !q->all && q->expect <= 1 && *names != '\0' &&
 	       strchr(names, ',') == NULL && !request_asks_states(q);
 }
 

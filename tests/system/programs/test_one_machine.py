@@ -128,6 +128,14 @@ def test_a_clone_is_found_and_so_is_its_end(net, open_peer, state_dir):
     wait_until(lambda: reuses_connection(peer))
 
 
+def test_the_seed_tells_the_office_of_a_clone_without_a_record(net, open_peer):
+    _, _, till = office_and_till(net, seed__period="10m")
+    peer = open_peer(till)
+    wait_until(lambda: reuses_connection(peer))
+    net.peer(settings={"peer.name": "office"})
+    wait_until(lambda: sorted(sell(peer)) == ["no-handler", "ok"])
+
+
 def test_a_waiting_query_ends_with_its_caller_and_with_its_daemon(net, seedpeer, open_peer):
     async def cancel():
         async with await seedpeer.AsyncPeer.open({"wait": 10 * T, "receive": False}) as asker:

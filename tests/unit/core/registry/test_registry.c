@@ -616,7 +616,7 @@ static void put_named(struct registry *r, struct identity id, const char *about)
 TEST(a_name_is_unique_while_no_other_address_has_it)
 {
 	struct registry *r = registry_of(10);
-	struct identity office = run(1, 1), clone = run(2, 1);
+	struct identity office = run(1, 1), clone = run(2, 7), found;
 	struct member_record recovered = { run(3, 1), .about = "office" };
 
 	assert_true(registry_is_unique(r, &office.addr, "office"));
@@ -625,9 +625,12 @@ TEST(a_name_is_unique_while_no_other_address_has_it)
 	assert_true(registry_is_unique(r, &office.addr, "office role=a"));
 	assert_false(registry_is_unique(r, &clone.addr, "office"));
 	assert_false(registry_is_unique(r, &clone.addr, " role=a"));
+	assert_false(registry_find_namesake(r, &office, &found));
 	put_named(r, clone, "office role=b");
+	assert_true(registry_find_namesake(r, &clone, &found));
+	assert_true(identity_equal(&found, &office));
 	assert_false(registry_is_unique(r, &office.addr, "office role=a"));
-	put_named(r, run(2, 2), "depot");
+	put_named(r, run(2, 8), "depot");
 	assert_true(registry_is_unique(r, &office.addr, "office"));
 	assert_false(registry_is_unique(r, &clone.addr, "office"));
 	assert_true(registry_recover(r, &recovered, 0));
