@@ -14,6 +14,7 @@ from machine_helpers import gather, machine, switch_off
 from net import PEER, wait_until, within
 
 T = 60
+KEPT_MAX = 512
 SELL = {"queries__sell": """sh -c 'echo "$(cat)" >>sold; echo $SEEDPEER_QUERY_FROM'"""}
 PAST_FRESHNESS = 0.05  # seconds after which an answer no longer proves that the office is alive
 
@@ -68,6 +69,16 @@ def test_queries_and_receipts_need_no_seed(net, open_peer):
     office.down()
 
 
+def test_each_machine_has_its_own_connection(net, open_peer):
+    def sources():
+        return [m.data for name in ("office", "depot")
+                for m in peer.query("sell", machine=name).members if m.result == "ok"]
+    net.start_seeds(1)
+    till, *_ = gather(net, *(machine(net, name, **SELL) for name in ("till", "office", "depot")))
+    peer = open_peer(till)
+    wait_until(lambda: len(first := sources()) == 2 and first == sources())
+
+
 def test_a_receipt_waits_for_the_message_and_follows_a_restart(net, open_peer, seedpeer):
     _, office, till = office_and_till(net)
     peer = open_peer(till)
@@ -112,6 +123,29 @@ def test_a_stranger_at_its_address_runs_nothing(net, open_peer, stranger):
     office.set(peer__state_dir="", **stranger)
     office.up()
     assert sell(open_peer(till)) == ["absent"] and sold(office) == []
+
+
+def test_an_office_is_found_after_a_stranger_has_taken_its_address(net, open_peer):
+    _, office, till = office_and_till(net)
+    switch_off(net, office)
+    office.set(peer__state_dir="", peer__name="depot")
+    moved = machine(net, "moved", peer__name="office", **SELL)
+    moved.set(peer__state_dir="")
+    office.up()
+    moved.up()
+    wait_until(lambda: moved.listen in net.known())
+    assert sell(open_peer(till)) == ["ok"] and (sold(office), sold(moved)) == ([], ["tea"])
+
+
+def test_a_call_ends_in_time_although_nobody_answers(net, open_peer):
+    def ends_in_time():
+        with contextlib.suppress(TimeoutError):  # the library waits one second longer
+            return not peer.query("sell", machine="office", timeout=0.1)
+    seed, office, till = office_and_till(net, overlay__dial_timeout="10m", liveness__timeout="10m")
+    peer = open_peer(till)
+    for process in seed, office.process:
+        process.send_signal(signal.SIGSTOP)
+    wait_until(ends_in_time)
 
 
 @pytest.mark.parametrize("state_dir", ["", "state"])
@@ -184,7 +218,7 @@ class Office(client.FakePeer):
     def answer(self, link, got):
         if got.type in ("Query", "Look") or "queries" in got.fields:
             self.heard.append(got.type)
-            self.link = link
+            self.link, self.last = link, got
         if got.type == "Liveliness":
             reply = client.message("Liveliness Reply", nonce=got["nonce"], neighbors=0, **self.who)
             offer = {"unique": True, "about": "office"} if self.unique else {}
@@ -213,6 +247,8 @@ def scripted(net, open_peer):
 @pytest.mark.parametrize("steps, result, queries", [
     ([None], "disconnected", 1),
     ([{"verdict": "busy"}], "busy", 1),
+    ([{"verdict": "failed", "status": 1}], "failed", 1),
+    ([{"verdict": "timeout"}], "timeout", 1),
     ([{"verdict": "expired"}], "ok", 2),
     ([{"verdict": "expired"}, None], "disconnected", 2),
     ([{"verdict": "expired"}] * 3, "expired", 2)])
@@ -236,6 +272,18 @@ def test_only_a_short_and_recent_answer_proves_that_the_office_is_alive(scripted
     wait_until(lambda: frames_after(b"250", PAST_FRESHNESS) == ["Look", "Query"])
     for _ in range(5):
         assert frames_after(bytes(9000)) != ["Query"]
+
+
+def test_the_office_gets_no_more_time_than_the_caller_has(scripted):
+    office, peer = scripted
+    assert sell(peer, timeout=T) == ["ok"]
+    assert office.last["within_ms"] <= (T + PAST_FRESHNESS) * 1000
+
+
+def test_all_finds_a_namesake_of_which_the_office_does_not_know(net, scripted):
+    _, peer = scripted
+    Office(net)
+    assert sell(peer, all=True) == ["ok", "ok"]
 
 
 def test_an_older_office_is_asked_once_the_seeds_confirm_it(net, scripted):
@@ -273,6 +321,11 @@ def kept(office):
         yield conn
 
 
+def claims_unique(address):
+    with client.Conn(address) as conn:
+        return "unique" in send(conn, "Liveliness", nonce=1, queries=True, keeps=True).fields
+
+
 def says_farewell(conn):
     return conn.recv().fields == {"type": "Answer", "verdict": "expired"} and conn.ends()
 
@@ -303,6 +356,30 @@ def test_kept_connections_take_no_place_and_end_with_a_proof(net):
             conns[0].recv()
         office.down()
         assert all(map(says_farewell, conns[1:]))
+
+
+def test_a_closed_connection_frees_its_place(net):
+    office = lone_office(net)
+    for _ in range(KEPT_MAX + 1):
+        with kept(office) as conn:
+            assert verdict(conn) == "ok"
+
+
+def test_a_pipeline_is_never_unique(net):
+    """It has the name of its machine, whose daemon may start at any time."""
+    net.start_seeds(1)
+    machine(net, "office").pipeline("--receive")
+    address, = wait_until(net.known)
+    assert not claims_unique(address)
+
+
+def test_a_namesake_is_forgotten_with_the_seed_that_has_listed_it(net):
+    seed, = net.start_seeds(1, seed__period="500ms")
+    office, = gather(net, machine(net, "office"))
+    net.fake().register(net.seeds[0], about="office role=copy")
+    wait_until(lambda: not claims_unique(office.listen))
+    seed.kill()
+    wait_until(lambda: claims_unique(office.listen))
 
 
 def test_an_office_that_is_short_of_descriptors_keeps_no_connection(net):
