@@ -169,7 +169,7 @@ bool call_is_alive(const struct caller *c, struct call *k)
 		(void)exchange(c, k, &(struct message){ .type = MSG_LOOK },
 			       &view, until_ms - k->talk.far_ms);
 	message_clear(&view);
-	k->stale = false;
+	k->stale = k->declined = false;
 	return k->usable;
 }
 
@@ -225,9 +225,8 @@ static enum outcome query(const struct caller *c, const struct request *q,
 		return e == ERR_TIMEOUT && clock_ms() >= end_ms
 			       ? OUTCOME_TIMEOUT
 			       : OUTCOME_DISCONNECTED;
-	k->stale = reply.answer.data.n > BULKY_BYTES;
 	k->declined = reply.answer.verdict == ANSWER_EXPIRED;
-	k->usable = !k->declined;
+	k->stale = k->declined || reply.answer.data.n > BULKY_BYTES;
 	r->has_status = reply.answer.has_status;
 	r->status = reply.answer.status;
 	r->truncated = !query_decode(reply.answer.data, &r->output) ||

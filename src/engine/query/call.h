@@ -71,7 +71,7 @@ struct call {
 	int64_t heard_ms; /* at the last reply */
 	bool stale;       /* that reply may have been sent much earlier */
 	bool usable;      /* every request on it has been answered */
-	bool declined;    /* the member has closed it instead of running a Query */
+	bool declined;    /* the Query came too late, or crossed the member's close */
 	char keys[KEYS_IDS_MAX]; /* the ids of ours, when it was dialed */
 	struct call *next;       /* see query/kept_calls.h */
 };

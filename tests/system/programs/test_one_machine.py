@@ -274,6 +274,18 @@ def test_only_a_short_and_recent_answer_proves_that_the_office_is_alive(scripted
         assert frames_after(bytes(9000)) != ["Query"]
 
 
+def test_a_query_that_came_too_late_leaves_its_connection_for_the_next(scripted):
+    """Otherwise a timeout of less than four round trips would never be enough."""
+    def frames_after_expiry():
+        office.steps = [{"verdict": "expired"}] * 2
+        assert sell(peer) == ["expired"]
+        office.heard.clear()
+        assert sell(peer) == ["ok"]
+        return office.heard
+    office, peer = scripted
+    wait_until(lambda: frames_after_expiry() == ["Look", "Query"], 10)
+
+
 def test_the_office_gets_no_more_time_than_the_caller_has(scripted):
     office, peer = scripted
     assert sell(peer, timeout=T) == ["ok"]
