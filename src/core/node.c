@@ -492,6 +492,7 @@ struct value_outlook node_value_outlook(const struct node *n,
 
 	if (m != NULL)
 		known.company = VALUES_CUT_OFF;
+	known.joining |= candidates_dialed_early(&s);
 	known.seeking = n->m.registration.round.pending != 0 ||
 			candidates_dialed(&s) > 0;
 	o = exchange_outlook(&s, &known);

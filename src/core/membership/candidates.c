@@ -35,6 +35,17 @@ unsigned candidates_dialed(const struct step *s)
 	return count;
 }
 
+bool candidates_dialed_early(const struct step *s)
+{
+	const struct dial *d = s->m->overlay.dials;
+
+	for (unsigned i = 0; i < DIALS_CAP; i++)
+		if (d[i].used && d[i].purpose == DIAL_LAN &&
+		    !addr_is_relayed(&d[i].to.addr))
+			return true;
+	return false;
+}
+
 static bool is_leaving(const struct step *s, const struct addr *a)
 {
 	const struct leaver *v = s->m->overlay.leavers;

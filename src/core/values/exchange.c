@@ -598,8 +598,9 @@ static enum table_state table_state(const struct exchange *x)
 
 /* Returns whether the first values may still come from a link that is not up
  * yet. A relayed neighbor may have started together with this daemon, so its
- * answer does not end the first dials. */
-static bool expects_link(const struct exchange *x, const struct value_setting *t)
+ * answer ends neither the first dials nor the wait for the other answers. */
+static bool expects_link(const struct exchange *x, const struct value_setting *t,
+			 bool awaiting)
 {
 	int64_t limit_ms = (t->answered ? JOIN_MS : START_MS) +
 			   JOIN_ROUND_TRIPS * t->rtt_ms;
@@ -607,7 +608,7 @@ static bool expects_link(const struct exchange *x, const struct value_setting *t
 	if (x->assured || t->age_ms >= limit_ms)
 		return false;
 	if (x->informed)
-		return t->joining;
+		return t->joining || awaiting;
 	return t->joining || t->seeking ||
 	       t->age_ms < QUIET_MS + RETRY_ROUND_TRIPS * t->rtt_ms;
 }
@@ -637,7 +638,8 @@ struct value_outlook exchange_outlook(const struct step *s,
 		    (awaiting || setting->joining ? START_MS : QUIET_MS))
 		o.exchange = EXCHANGE_STARTING;
 	else if ((awaiting && !x->informed) ||
-		 (o.company != VALUES_ALONE && expects_link(x, setting)))
+		 (o.company != VALUES_ALONE &&
+		  expects_link(x, setting, awaiting)))
 		o.exchange = EXCHANGE_JOINING;
 	else if (awaiting && !x->table.complete)
 		o.exchange = EXCHANGE_RUNNING;

@@ -617,6 +617,24 @@ TEST(a_relayed_start_dials_its_last_direct_neighbors_before_a_seed_answers)
 	fixture_free(f);
 }
 
+TEST(reads_wait_for_the_early_dials_although_the_seeds_are_down)
+{
+	struct known_peer known = { number_addr(3), true };
+	struct node_options o = { .known = &known,
+				  .known_count = 1,
+				  .values = true };
+	struct value_setting settled = { .company = VALUES_CUT_OFF,
+					 .age_ms = 2000 };
+	struct fixture *f = node_at(relayed_addr(SELF), 1, o);
+
+	start(f);
+	seed_silent(f, (struct question){ 0, ASK_REGISTER });
+	assert_int_equal(effect_count(f, EF_SETTLED), 1);
+	assert_int_equal(node_value_outlook(f->node, &settled).exchange,
+			 EXCHANGE_STARTING);
+	fixture_free(f);
+}
+
 TEST(a_peer_that_becomes_relayed_dials_while_it_registers_again)
 {
 	struct addr listed[] = { relayed_addr(1), number_addr(3), number_addr(4),

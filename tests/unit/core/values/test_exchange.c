@@ -697,6 +697,8 @@ EXCHANGE_TEST(a_relayed_neighbor_does_not_end_the_wait_for_the_first_dials)
 	assert_int_equal(outlook().exchange, EXCHANGE_DONE);
 	assert_int_equal(state_in(dialing), EXCHANGE_JOINING);
 	meet(1, true);
+	assert_int_equal(state_in((struct value_setting){ .age_ms = 2000 }),
+			 EXCHANGE_JOINING);
 	answer(1, 1);
 	assert_int_equal(state_in(dialing), EXCHANGE_DONE);
 }
