@@ -108,7 +108,7 @@ static enum err answer_liveliness(struct visitor *v,
 
 	if (!v->known)
 		reach_note_call(v->me, &v->conn->remote,
-				!v->conn->by_seed && !m->queries && !m->files);
+				!v->conn->by_seed && m->nonce != 0);
 	if (m->namesake)
 		seeds_note_namesake(v->me->seeds);
 	reply.liveliness_reply.files = m->files && serves_files(v);

@@ -77,13 +77,13 @@ static struct addr own_seed(const struct config_seed *seed)
 	return (struct addr){ 0 };
 }
 
-void reach_note_call(struct member *me, const struct addr *remote, bool bare)
+void reach_note_call(struct member *me, const struct addr *remote, bool probe)
 {
 	struct addr self = hub_self(me->hub).addr;
 
 	if (addr_is_relayed(&self) || !is_this_host(remote, &self))
 		me->counters.calls++;
-	if (bare && !addr_is_loopback(remote))
+	if (probe && !addr_is_loopback(remote))
 		me->counters.probes++;
 }
 

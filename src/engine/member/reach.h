@@ -13,8 +13,8 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b);
  * can be dialed by now, and then gives it its direct address (R28). */
 enum err MUST_CHECK reach_retest(struct member *me);
 /* Counts a connection that began with Liveliness, if another host made it.
- * bare: it came to the port, and announces nothing, like a dial-back. */
-void reach_note_call(struct member *me, const struct addr *remote, bool bare);
+ * probe: it came to the port with a nonce, which only a seed's dial has. */
+void reach_note_call(struct member *me, const struct addr *remote, bool probe);
 /* Calls back if a neighbor asks for that. Returns false for other messages. */
 bool reach_call_back(struct member *me, const struct message *m,
 		     struct waker *w);

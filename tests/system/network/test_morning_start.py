@@ -1,6 +1,7 @@
 """The start of a machine behind a router, with default settings."""
 
 import signal
+import time
 
 import pytest
 from net import wait_until
@@ -42,6 +43,21 @@ def test_a_restart_is_relayed_at_once_and_direct_when_the_port_is_open(net):
         wait_until(lambda: all_answer(servers[0], 4), 30)
         wait_until(lambda: not any(s.seed.status()["relay_lines"] for s in servers), 30)
         wait_until(lambda: "relayed" not in till.file("state/memory"))
+
+
+def test_calls_from_the_shop_itself_are_not_taken_for_an_open_port(net):
+    with shops(net, 1, 1) as (_, _, (till,)):
+        till.up()
+        wait_until(lambda: "\nrelayed " in till.file("state/memory"), 40)
+        till.down()
+        till.up()
+        earlier = till.process.synced_log().count("gave up this address")
+        until = time.monotonic() + 7  # the seeds' four dials take a second each
+        while time.monotonic() < until:
+            till.run("doctor")
+            till.run("query", "ping")
+        assert till.is_relayed()
+        assert till.process.synced_log().count("gave up this address") == earlier
 
 
 def test_a_server_fetches_an_upload_from_a_machine_without_a_record(net):
