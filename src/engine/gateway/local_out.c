@@ -281,12 +281,14 @@ static void stream(struct host *h, struct guest *g)
 }
 
 /* Returns whether the client is due a receipt. A second one takes back `queued`
- * if the neighbor was only slow. */
+ * if the neighbor was only slow. Without one, a single machine's own messages
+ * count as taken. */
 static bool is_receipt_due(const struct host *h, const struct guest *g)
 {
 	if (g->confirmed < g->given)
 		return g->confirmed < h->acks.safe;
-	return g->queued && g->given <= h->now.taken && !h->now.outage;
+	return g->queued && h->now.kept && g->given <= h->now.taken &&
+	       !h->now.outage;
 }
 
 void guest_feed(struct host *h, struct guest *g)
