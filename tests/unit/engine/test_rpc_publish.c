@@ -130,6 +130,19 @@ TEST(a_silent_neighbor_gets_half_of_a_short_call)
 	assert_true(waited_until_ms <= clock_ms() + 500);
 }
 
+TEST(a_distant_neighbor_gets_eight_round_trips_more)
+{
+	struct rpc_request q = { .deadline_ms = clock_ms() + 60000 };
+	struct rpc_call c = { .client.me = &me, .request = &q };
+	int64_t began_ms = clock_ms();
+
+	node = (struct outlook){ self, .kept = true, .asked = 1 };
+	distance_note(650);
+	rpc_await_neighbor(&c, &(struct range){ self, 1, 1 });
+	distance_note(0);
+	assert_in_range(waited_until_ms - 6200, began_ms, clock_ms());
+}
+
 /* A pending line would later name the message that gets its seq. */
 TEST(an_unsent_message_leaves_no_pending_line_even_without_memory)
 {
