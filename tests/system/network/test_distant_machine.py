@@ -27,7 +27,8 @@ def test_slow_is_not_reported_as_absent_queued_or_dead(net):
         wait_until(has_value, 60)
         wait_until(lambda: edge.status()["machines"] == 4, 30)
         commands = [edge.command(*words) for words in (
-            ["members", "--all"], ["send", "x"], ["put", "k", "1"])]
+            ["members", "--all"], ["send", "x"], ["put", "k", "1"],
+            ["upload", "config.ini", "file", "--wait=40"])]
         assert [(c.wait(60), c.err()) for c in commands] == [(0, "")] * len(commands)
         assert commands[0].out().count(b"\n") == 4 and b"absent" not in commands[0].out()
 

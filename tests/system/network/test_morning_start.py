@@ -3,6 +3,7 @@
 import signal
 import time
 
+import bad_days_fleet
 import pytest
 from net import wait_until
 from routers import all_answer, shops
@@ -24,6 +25,25 @@ def test_the_first_read_is_current_although_the_router_has_to_be_discovered(net)
         assert (done.returncode, done.stdout, done.stderr) == (0, b"2", b"")
 
 
+def test_the_first_read_awaits_slow_servers_once_a_seed_has_answered(net):
+    with shops(net, 1, 0) as (network, servers, _):
+        edge = bad_days_fleet.Machine(net, network, len(servers), "edge")
+        edge.configure({"overlay.dial_timeout": "30s"})
+        servers[0].prepare("put", "price", "1")
+        edge.up()
+        wait_until(lambda: edge.get("price") == "1", 40)
+        edge.down()
+        servers[0].prepare("put", "price", "2")
+        for server in servers:
+            server.process.send_signal(signal.SIGSTOP)
+        edge.up()
+        reader = edge.command("get", "price", "--wait=30")
+        time.sleep(3.5)  # offline, it would answer after 3 s
+        for server in servers:
+            server.process.send_signal(signal.SIGCONT)
+        assert (reader.wait(40), reader.out()) == (0, b"2")
+
+
 def test_a_restart_is_relayed_at_once_and_direct_when_the_port_is_open(net):
     with shops(net, 1, 1) as (network, servers, (till,)):
         till.up()
@@ -37,9 +57,12 @@ def test_a_restart_is_relayed_at_once_and_direct_when_the_port_is_open(net):
         till.up()
         wait_until(lambda: till.get("price") == "2", 40)
         assert till.is_relayed()
+        withdrawal = f"address={till.status()['address']} left"
+        earlier = till.process.synced_log().count(withdrawal)
         for server in servers:
             server.seed.send_signal(signal.SIGCONT)
         wait_until(lambda: till.status()["address"] == till.address(), 60, "it is direct")
+        wait_until(lambda: till.process.synced_log().count(withdrawal) > earlier)
         wait_until(lambda: all_answer(servers[0], 4), 30)
         wait_until(lambda: not any(s.seed.status()["relay_lines"] for s in servers), 30)
         wait_until(lambda: "relayed" not in till.file("state/memory"))

@@ -6,7 +6,7 @@ import time
 import pytest
 from net import SLOW, wait_until
 from value_disk_checks import some
-from value_host import Session, ValueHost, base64_of, mock_daemon, pair, single
+from value_host import Session, ValueHost, base64_of, mock_daemon, pair, single, value_link
 
 slow = pytest.mark.slow
 SMALL = {"store__max_values": "128K"}
@@ -69,6 +69,16 @@ def test_a_failure_says_whether_the_write_has_happened(net):
     assert done.returncode == 1 and b"the write itself has succeeded" in done.stderr
     with mock_daemon(host, {"status": "failed", "reason": "no room"}):
         host.fails(69, "a: not written: no room", "--put", "a", "2")
+
+
+@slow
+def test_a_read_warns_if_the_first_neighbor_does_not_send_its_values(net):
+    host = single(net, liveness__timeout="60s")
+    host.put({"a": "old"})
+    value_link(host)
+    assert b"may be stale" in host.succeeds("--get", "a", "--wait=0").stderr
+    with host.request("GET", "/v1/values/a") as response:
+        assert (response.read(), response.getheader("Seedpeer-Stale")) == (b"old", "true")
 
 
 @slow

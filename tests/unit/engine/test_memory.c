@@ -2,6 +2,11 @@
 
 #include "test.h"
 
+#include "engine/member/member.h"
+#include "io/os/state.h"
+
+#include <unistd.h>
+
 TEST(what_was_written_is_read_and_any_change_to_it_is_seen)
 {
 	struct facts f = { .port = 4711,
@@ -115,4 +120,31 @@ TEST(a_machine_that_has_moved_is_not_in_its_former_lan)
 	assert_true(facts_fit_lan(&f, &a));
 	a.ip[1]++;
 	assert_false(facts_fit_lan(&f, &a));
+}
+
+TEST(a_start_resumes_the_relayed_address_unless_the_machine_has_moved)
+{
+	struct addr home = { { 192, 168, 1, 2 }, 1, .family = ADDR_V4 };
+	struct addr away = { { 10, 0, 1, 2 }, 1, .family = ADDR_V4 };
+	char folder[] = "/tmp/seedpeer-XXXXXX";
+	static struct member me;
+	struct buf why = { 0 };
+
+	assert_int_equal(state_open(&me.state, mkdtemp(folder), &why), ERR_OK);
+	me.memory.last = (struct facts){ .relayed = true, .lan.n = 1 };
+	me.memory.last.lan.v[0].local = home;
+	for (int moved = 0; moved <= 1; moved++) {
+		struct node_options o = {
+			.self.addr = moved ? away : home,
+			.relayed = addr_relayed((uint8_t[16]){ 1 }, 1)
+		};
+
+		memory_begin(&me, &o);
+		assert_int_equal(addr_is_relayed(&o.self.addr), !moved);
+	}
+	unlink(state_path(me.state, "memory"));
+	unlink(state_path(me.state, "lock"));
+	state_close(me.state);
+	assert_int_equal(rmdir(folder), 0);
+	buf_free(&why);
 }
