@@ -66,8 +66,10 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	mutex_lock(&c->mu);
 	if (m->state == RECEIPT_NUMBERED)
 		backlog_note_journal(&c->backlog, m->journal);
-	else if (m->state == RECEIPT_TAKEN)
+	if (m->state == RECEIPT_TAKEN) {
 		c->state.queued = m->queued;
+		c->state.awaited = m->awaited;
+	}
 	expires = c->backlog.confirmed < c->backlog.expiring;
 	mutex_unlock(&c->mu);
 	if (m->state == RECEIPT_TAKEN && expires)

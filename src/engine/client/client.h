@@ -19,6 +19,7 @@ struct client_state {
 	uint16_t port;                     /* of the last daemon; 0: none */
 	bool full;                         /* the backlog is full */
 	bool queued; /* the last acknowledgement was by a journal alone */
+	bool awaited;    /* but a distant neighbor may still answer */
 	bool strips_ttl; /* the connected daemon is too old for TTLs */
 	bool blocked;    /* the backlog has a TTL, and so is held back */
 	/* Message counts, as in struct backlog. `unsent` counts those that no

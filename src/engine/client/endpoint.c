@@ -86,7 +86,8 @@ struct balance endpoint_balance(struct endpoint *e)
 	struct balance b = { .unsent = s.unsent + burst_queued(e->burst),
 			     .unconfirmed = s.added - s.confirmed - s.unsent +
 					    s.abandoned,
-			     .queued = s.queued };
+			     .queued = s.queued,
+			     .awaited = s.awaited };
 
 	if (r.direct) {
 		struct outlook o = hub_outlook(r.member->hub);

@@ -52,7 +52,7 @@ struct guest {
 	uint64_t data_max;
 	struct identity run;       /* of its oldest unconfirmed message */
 	uint64_t given, confirmed; /* its last seq; `safe` as last sent */
-	bool queued;               /* as last sent */
+	bool awaited;              /* as last sent */
 	/* Its copies of deferred messages. */
 	uint64_t deferred;  /* its last seq, if that was deferred */
 	bool copies;        /* as in its Follow */

@@ -3,6 +3,7 @@
 
 #include "core/consumer/replay.h"
 #include "io/os/clock.h"
+#include "io/transport/distance.h"
 
 #define SKIPPED_MS 100    /* other topics wake a client at most this often */
 #define YOUNG_MS 10       /* a lower age is not worth a frame */
@@ -287,7 +288,7 @@ static bool is_receipt_due(const struct host *h, const struct guest *g)
 {
 	if (g->confirmed < g->given)
 		return g->confirmed < h->acks.safe;
-	return g->queued && h->now.kept && g->given <= h->now.taken &&
+	return g->awaited && h->now.kept && g->given <= h->now.taken &&
 	       !h->now.outage;
 }
 
@@ -303,7 +304,9 @@ void guest_feed(struct host *h, struct guest *g)
 
 		g->confirmed = h->acks.safe;
 		m.queued |= h->now.outage && !m.unsaved;
-		g->queued = m.queued;
+		m.awaited = m.queued && h->now.kept && !h->now.outage &&
+			    distance_ms(1) > 0;
+		g->awaited = m.awaited;
 		m.clock_off = hub_clock_is_off(h->me->hub);
 		/* After a new incarnation (R24), confirm the old run too. */
 		if (g->run.incarnation != h->now.self.incarnation)

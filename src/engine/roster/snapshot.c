@@ -35,6 +35,14 @@ const char *snapshot_error(enum err e)
 	return e == ERR_NOT_FOUND ? "no seed answers" : err_text(e);
 }
 
+/* Returns what distance adds to the deadline. It may become known meanwhile. */
+static int64_t far_ms(const struct snapshot_options *o)
+{
+	int64_t ms = distance_connect_ms(LIST_ROUNDS);
+
+	return o->wait_ms != NULL ? MIN(ms, *o->wait_ms) : ms;
+}
+
 static enum err await_list(struct watch *w, const struct snapshot_options *o)
 {
 	enum watch_state state;
@@ -42,10 +50,7 @@ static enum err await_list(struct watch *w, const struct snapshot_options *o)
 	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING) {
 		if (o->cancelled != NULL && o->cancelled(o->ctx))
 			return ERR_STOPPED;
-		/* The distance may become known during the wait. */
-		if (o->deadline_ms != 0 &&
-		    clock_ms() - distance_connect_ms(LIST_ROUNDS) >=
-			    o->deadline_ms)
+		if (o->deadline_ms != 0 && clock_ms() - far_ms(o) >= o->deadline_ms)
 			return ERR_OK;
 	}
 	return state == WATCH_READY || o->deadline_ms != 0 ? ERR_OK

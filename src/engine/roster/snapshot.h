@@ -24,6 +24,7 @@ struct snapshot_options {
 	void *ctx;
 	/* Then return a partial list; 0: none. Distant seeds get longer. */
 	int64_t deadline_ms;
+	const int64_t *wait_ms; /* but at most this much longer; or NULL */
 	bool quiet;          /* no warnings about seeds */
 	struct snapshot_cache *cache; /* or NULL */
 };

@@ -59,7 +59,9 @@ static void add_change(struct buf *b, const struct member_record *m, bool json)
 
 int members_list(const struct options *o, struct keys *keys, struct buf *out)
 {
-	struct snapshot_options how = { .config = &o->config, .keys = keys };
+	struct snapshot_options how = { .config = &o->config,
+					.keys = keys,
+					.wait_ms = &o->wait_ms };
 	struct buf machines = { 0 }, notice = { 0 };
 	int status = machines_fetch(o, &machines);
 	struct snapshot list;

@@ -94,6 +94,8 @@ static int route(const struct options *o, const struct request *q,
 	const struct config *c = &o->config;
 	struct round_options how = { .snapshot.quiet = request_asks_states(q) ||
 						       q->group,
+				     .snapshot.wait_ms =
+					     o->wait_given ? &o->wait_ms : NULL,
 				     .machines = machines,
 				     .progress =
 					     q->sheet ? NULL : query_progress };

@@ -140,7 +140,7 @@ static void await_distant_neighbor(struct input *in)
 					    in->peer->options->wait_ms / 2);
 
 	while (clock_ms() < until_ms && !in->stopped &&
-	       endpoint_balance(net).queued)
+	       endpoint_balance(net).awaited)
 		(void)poll(NULL, 0, ROOM_MS);
 }
 

@@ -2,10 +2,11 @@
 
 import os
 import re
+import signal
 
 import bad_days_fleet
 import pytest
-from net import wait_until
+from net import wait_until, within
 from routers import all_answer, shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts,
@@ -37,6 +38,25 @@ def test_slow_is_not_reported_as_absent_queued_or_dead(net):
         edge.down()
         wait_until(lambda: b"edge" in follower.out(), 30)
         assert b"  left  edge" in follower.out()
+
+
+def test_distance_adds_no_wait_for_those_who_cannot_answer(net):
+    with shops(net, 1, 0) as (network, servers, _):
+        edge = bad_days_fleet.Machine(net, network, len(servers), "edge")
+        network.delay_line(edge.number, 500, loss_percent=0)
+        edge.up()
+        wait_until(lambda: edge.status()["machines"] == 4, 60)
+        for server in servers:
+            server.down()
+        wait_until(lambda: edge.status()["neighbors"] == 0, 30)
+        with within(5):
+            assert edge.run("send", "x", "--wait=60").returncode == 0
+        for server in servers:
+            server.seed.send_signal(signal.SIGSTOP)
+        with within(8):
+            assert b"in time" in edge.run("members", "--all", "--wait=1").stderr
+        for server in servers:
+            server.seed.send_signal(signal.SIGCONT)
 
 
 def test_a_laptop_notices_that_its_line_has_become_long(net):
