@@ -213,7 +213,7 @@ fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/re
                 $(addprefix $(BUILD)/io/,$(addprefix transport/,inbox.o talk.o greeting.o reject.o) os/waker.o log/figures.o) \
                 $(addprefix $(BUILD)/seed/,service.o verify.o)
 $(BUILD)/fuzz/replay_seed $(BUILD)/fuzz/fuzz_seed: FUZZ_LINK := -Wl,--wrap=crypto_random
-fuzz_console := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/io/,os/clock.o admin/prompt.o log/evidence.o os/files.o os/clofork.o os/guest.o) \
+fuzz_console := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/io/,os/clock.o admin/prompt.o log/evidence.o os/files.o os/clofork.o os/guest.o transport/distance.o) \
                 $(filter $(BUILD)/peer/console% $(BUILD)/peer/stdio/input% %/notices.o,$(PEER_ROOM)) \
                 $(addprefix $(BUILD)/engine/,member/history.o member/report.o delivery/format.o delivery/value_format.o)
 $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
