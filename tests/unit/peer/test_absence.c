@@ -170,7 +170,7 @@ TEST_WITH(only_the_first_census_gives_up_on_slow_seeds, begin, end)
 
 TEST_WITH(a_distant_daemon_counts_earlier_before_a_scrape, begin, end)
 {
-	distance_note(650);
+	distance_note(250);
 	assert_int_equal(ask(), 1);
 	pass(60);
 	assert_int_equal(ask(), 2);
