@@ -52,7 +52,6 @@ def new_key(net):
     return net.run(PEER, "--genkey").stdout.decode().strip()
 
 
-@pytest.mark.sanitize
 def test_queries_and_receipts_need_no_seed(net, open_peer):
     seed, office, till = office_and_till(net)
     seed.kill()
