@@ -477,6 +477,13 @@ struct node_stats node_stats(const struct node *n)
 	return stats;
 }
 
+int64_t node_window_ms(const struct node *n, int64_t now_ms)
+{
+	struct step s = look_at(n, now_ms);
+
+	return window_ms(&s);
+}
+
 struct value_table *node_values(struct node *n)
 {
 	return &n->x->table;

@@ -104,6 +104,9 @@ size_t node_neighbor_count(const struct node *n);
 /* Those it was linked to, the latest first; returns how many. */
 size_t node_known(const struct node *n, struct known_peer out[KNOWN_MAX]);
 struct node_stats node_stats(const struct node *n);
+/* Returns the time in which half a store of messages is published, at most
+ * max_age; or -1 if too few are stored to tell. Takes O(stored messages). */
+int64_t node_window_ms(const struct node *n, int64_t now_ms);
 /* For a node with values. After a change of the table, EV_VALUES is due. */
 struct value_table *node_values(struct node *n);
 struct value_setting; /* see core/value_verdict.h */

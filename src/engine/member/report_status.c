@@ -82,6 +82,21 @@ static void tell_numbers(struct member *me, const struct node_stats *s,
 	figures_add(f, all);
 }
 
+/* Only a store that keeps all messages promises anything to others. */
+static void tell_window(struct member *me, struct figures *f)
+{
+	int64_t ms = me->config->gossip.keeps_all ? hub_window_ms(me->hub) : -1;
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("store_window_seconds", "store_window_seconds", "Longest absence after which all messages still arrive", (uint64_t)ms / 1000),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	if (ms >= 0)
+		figures_add(f, all);
+}
+
 static void tell_journal(struct member *me, struct figures *f)
 {
 	struct journal_state s = journal_state(me->journal);
@@ -128,6 +143,7 @@ void report_figures(void *member, struct figures *f)
 	tell_keys(me, f);
 	stats.lost += program->dropped(program->ctx);
 	tell_numbers(me, &stats, f);
+	tell_window(me, f);
 	tell_journal(me, f);
 	if (program->figures != NULL)
 		program->figures(program->ctx, f);

@@ -144,6 +144,8 @@ static void look_at_state(struct findings *f, const struct config *c)
 	"make its state_dir readable and writable, with free space; the " \
 	"daemon retries by itself"
 #define AHEAD_MS 60000
+#define WINDOW_SECONDS (UINT64_C(3) * 24 * 3600) /* a long weekend */
+#define ON_ALL " on all machines"
 
 static unsigned long long number_of(const char *status, const char *name)
 {
@@ -173,6 +175,29 @@ static void look_at_journal(struct findings *f, const char *status,
 			"daemon %s has a journal with copy-on-write, which "
 			"can take several times its size on btrfs",
 			port);
+}
+
+/* The cure names the limit that the store is closest to. */
+static void look_at_window(struct findings *f, const struct config *c,
+			   const char *status, const char *port)
+{
+	struct answer_field window = answer_field(status, "store_window_seconds");
+	bool by_count =
+		number_of(status, "store_messages") * c->gossip.store_bytes >
+		number_of(status, "store_bytes") * c->gossip.store_messages;
+	const char *cure = by_count ? "raise [gossip] store_messages" ON_ALL
+				    : "raise [gossip] store_bytes" ON_ALL;
+
+	if (window.number >= (uint64_t)c->store.max_age_ms / 1000)
+		cure = "raise [store] max_age" ON_ALL;
+	if (window.found && window.number < WINDOW_SECONDS)
+		findings_add(f, FINDING_NOTE, "store", cure,
+			     "daemon %s is sure to keep messages for only %.*f %s, "
+			     "so a longer absence can lose some",
+			     port, window.number < 3600 ? 0 : 1,
+			     (double)window.number /
+				     (window.number < 3600 ? 1 : 3600),
+			     window.number < 3600 ? "s" : "hours");
 }
 
 static void look_at_room(struct findings *f, const char *status,
@@ -395,6 +420,7 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 
 	if (e == ERR_OK) {
 		look_at_journal(f, buf_said(&answer), port);
+		look_at_window(f, c, buf_said(&answer), port);
 		look_at_values(f, buf_said(&answer), port);
 		look_at_completeness(f, buf_said(&answer), socket, port);
 		look_at_member_hooks(f, buf_said(&answer), port);

@@ -1,5 +1,6 @@
 #include "peer/stdio/idle.h"
 
+#include "engine/client/attach.h"
 #include "io/net/lookup.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
@@ -53,6 +54,16 @@ enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
 	return fetching ? IDLE_CUT_OFF : IDLE_DONE;
 }
 
+/* A daemon can give only what it has. */
+static void warn_if_cut_off(const struct peer *p)
+{
+	struct attach a = { 0 };
+
+	if (p->run.attached && attach_probe(p->profile, &a) && !a.has_neighbor)
+		complain("peer: warning: the local daemon has no neighbor, so "
+			 "messages may be missing\n");
+}
+
 void idle_look(struct peer *p)
 {
 	const struct options *o = p->options;
@@ -63,6 +74,8 @@ void idle_look(struct peer *p)
 	v = idle_judge(endpoint_is_linked(p->run.endpoint),
 		       sub_has_heard(p->sub), sub_is_fetching(p->sub),
 		       sub_is_stalled(p->sub), o->count > 0);
+	if (v == IDLE_TOO_FEW || v == IDLE_DONE)
+		warn_if_cut_off(p);
 	if (v == IDLE_EXTEND) {
 		p->extended_ms = clock_ms();
 	} else if (v == IDLE_CUT_OFF) {

@@ -621,6 +621,16 @@ struct node_stats hub_stats(struct hub *h)
 	return stats;
 }
 
+int64_t hub_window_ms(struct hub *h)
+{
+	int64_t ms;
+
+	mutex_lock(&h->mu);
+	ms = node_window_ms(h->node, clock_ms());
+	mutex_unlock(&h->mu);
+	return ms;
+}
+
 size_t hub_outbox_bytes(struct hub *h)
 {
 	size_t bytes = 0;

@@ -1,0 +1,89 @@
+/* Estimates in how much time half a store of messages is published. The store
+ * guarantees no more than that half to a machine that is away.
+ *
+ * It goes by the messages' ages. By their arrival, a machine that has just
+ * caught up would see the traffic of days within a second. */
+#include "core/gossip/store/retention.h"
+#include "core/gossip/loss_reports/loss_reports.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define WHOLE (UINT64_C(1) << 24) /* the store, as a share of itself */
+#define SAMPLES 512
+/* Less than half a store is extrapolated, if it has so many messages, and either
+ * that share or that age. */
+#define ENOUGH_MESSAGES 10
+#define ENOUGH_SHARE (WHOLE / 32)
+#define ENOUGH_MS 600000
+
+/* Messages that arrived one after the other, and the age of the last. */
+struct sample {
+	int64_t age_ms;
+	uint64_t share;
+};
+
+static int by_age(const void *a, const void *b)
+{
+	const struct sample *x = a, *y = b;
+
+	return (x->age_ms > y->age_ms) - (x->age_ms < y->age_ms);
+}
+
+static int64_t age_of(const struct step *s, const struct stored *e)
+{
+	struct slice last = { e->v.batch, e->v.last, e->v.last };
+
+	return s->now - ages_existed(s->g, s->now, &last, e->came.at_ms);
+}
+
+/* Returns how many samples there are. They include evicted messages that arrived
+ * between stored ones, and begin two stores ago at most. */
+static size_t take_samples(const struct step *s, struct sample v[SAMPLES])
+{
+	const struct store *t = &s->g->store;
+	uint64_t place = t->first->place - slice_count(&t->first->v);
+	uint64_t offset = t->first->offset - store_size(&t->first->v);
+	uint64_t count_step = MIN(t->arrived - place, 2 * t->count_max) / 250;
+	uint64_t byte_step = MIN(t->arrived_bytes - offset, 2 * t->bytes_max) / 250;
+	size_t n = 0;
+
+	for (const struct stored *e = t->first; e != NULL && n < SAMPLES;
+	     e = e->next) {
+		bool early = t->arrived - e->place >= 2 * t->count_max ||
+			     t->arrived_bytes - e->offset >= 2 * t->bytes_max;
+		uint64_t count = MIN(e->place - place, t->count_max);
+		uint64_t bytes = MIN(e->offset - offset, t->bytes_max);
+
+		if (!early && e->next != NULL && count <= count_step &&
+		    bytes <= byte_step)
+			continue;
+		v[n] = (struct sample){ age_of(s, e),
+					MAX(count * WHOLE / t->count_max,
+					    bytes * WHOLE / t->bytes_max) };
+		n += !early;
+		place = e->place;
+		offset = e->offset;
+	}
+	return n;
+}
+
+int64_t window_ms(const struct step *s)
+{
+	int64_t max_ms = s->n->config->store.max_age_ms, age_ms = 0;
+	struct sample v[SAMPLES];
+	size_t n = s->g->store.first != NULL ? take_samples(s, v) : 0;
+	uint64_t share = 0;
+
+	qsort(v, n, sizeof *v, by_age);
+	for (size_t i = 0; i < n && share < WHOLE / 2; i++) {
+		share += v[i].share;
+		age_ms = MIN(v[i].age_ms, max_ms);
+	}
+	if (share >= WHOLE / 2)
+		return age_ms;
+	if (s->g->store.count < ENOUGH_MESSAGES ||
+	    (share < ENOUGH_SHARE && age_ms < MIN(ENOUGH_MS, max_ms)))
+		return -1;
+	return MIN(age_ms * (int64_t)(WHOLE / 2) / (int64_t)MAX(share, 1), max_ms);
+}

@@ -1,0 +1,61 @@
+"""What a user learns about the longest absence, and about history that may be missing."""
+
+import time
+
+from api_host import ApiHost
+from journal_host import JournalHost, pair
+from net import wait_until
+
+SMALL = {"gossip__store_messages": 100}
+
+
+def window(host):
+    return host.status().get("store_window_seconds")
+
+
+def metric(host):
+    with host.request("GET", "/metrics", None, {}) as response:
+        lines = response.read().decode().splitlines()
+    return [int(line.split()[1]) for line in lines if line.startswith("seedpeer_store_window_")]
+
+
+def test_the_window_is_reported_after_a_restart_and_after_catching_up(net):
+    net.start_seeds(1)
+    host = ApiHost(net, **SMALL).up()
+    assert (window(host), metric(host), host.diagnosis("store")) == (None, [], [])
+    began = time.monotonic()
+    host.send(range(60))
+    wait_until(lambda: window(host) >= 2)
+    host.restart()
+    late = JournalHost(net, "late", **SMALL).up()
+    wait_until(lambda: late.status()["store_messages"] == 60)
+    for seconds in window(host), *metric(host), window(late):
+        assert 2 <= seconds <= time.monotonic() - began
+    note, = host.diagnosis("store")
+    assert (note["finding"], note["cure"]) == ("note",
+                                               "raise [gossip] store_messages on all machines")
+
+
+def test_doctor_names_the_setting_that_limits_the_window(net):
+    def cure():
+        return host.diagnosis("store")[0]["cure"]
+    net.start_seeds(1)
+    host = JournalHost(net, gossip__store_bytes="256K").up()
+    host.send(["x" * 10_000] * 15)
+    assert "store_bytes" in cure()
+    host.reload(store__max_age="1s")
+    wait_until(lambda: window(host) == 1)
+    assert "max_age" in cure()
+
+
+def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
+    host, other, _ = pair(net)
+    other.send(["sale"])
+    host.wait_status(store_messages=1)
+    done = host.run("receive", "--wait=0.2")
+    assert (done.returncode, done.stdout, done.stderr) == (0, b"sale\n", b"")
+    other.down()
+    host.wait_status(neighbors=0)
+    done = host.run("receive", "--wait=0.2")
+    assert (done.returncode, done.stdout) == (0, b"sale\n")
+    assert b"has no neighbor, so messages may be missing" in done.stderr
