@@ -144,7 +144,13 @@ put_library() {
 put_documents() {
 	local file directory=$PREFIX/share/doc/seedpeer
 	for file in docs/examples/*.* docs/plots/*.{svg,jsonl} docs/*.png; do
-		put 644 "$directory/${file#docs/}" "$file"
+		# Users' units run the retired examples at these paths.
+		if [ -e "packaging/retired/${file##*/}" ]; then
+			put 644 "$directory/${file#docs/}" "packaging/retired/${file##*/}"
+			put 644 "$PREFIX/share/seedpeer/shop/${file##*/}" "$file"
+		else
+			put 644 "$directory/${file#docs/}" "$file"
+		fi
 	done
 	for file in hooks.conf hooks.rules; do
 		named packaging/systemd/$file | put 644 "$PREFIX/share/seedpeer/$file"
@@ -153,7 +159,8 @@ put_documents() {
 		sed 's,](docs/,](,g' $file | put 644 "$directory/$file"
 	done
 	for file in docs/*.md; do
-		described "$file" | put 644 "$directory/${file#docs/}"
+		described "$file" | sed -E 's,\(examples/(till|office)\.,(../../seedpeer/shop/\1.,g' |
+			put 644 "$directory/${file#docs/}"
 	done
 }
 

@@ -3,13 +3,14 @@
 # router, and alpha is the seed. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
-# install_example HOST NAME: adds the settings that the head of its unit names, and starts it.
+# install_example HOST NAME: does what the head of its unit says, and starts it.
 install_example() {
 	cp "${package%/*}"/{libseedpeer0,python3-seedpeer}_"$(dpkg-deb -f "$package" Version)"_*.deb \
 		"$WORK/$1/root"
 	on "$1" "apt-get -qq install ./libseedpeer0_*.deb ./python3-seedpeer_*.deb
 		useradd --system $2
-		cp /usr/share/doc/seedpeer/examples/$2.service /etc/systemd/system
+		cp /usr/share/seedpeer/shop/$2.service /etc/systemd/system
+		sed -n 's/^# install/install/p' /etc/systemd/system/$2.service | sh -e
 		sed -n 's/^#   //p' /etc/systemd/system/$2.service >>/etc/seedpeer/config.ini
 		systemctl reload seedpeer-peer@any
 		systemctl --quiet enable --now $2"
@@ -35,7 +36,8 @@ sell() {
 	on shop17 'log() { journalctl -qb -u till -o cat | tail -n +$((old + 1)); }
 		old=$(log | wc -l)
 		[ -p /run/till/scanner ]; echo tea >/run/till/scanner
-		until log | grep -E "^sale |no price|Failed with" >/dev/null; do sleep 0.2; done
+		until log | sed -n "/^sold /,\$p; /no price\|Failed with/p" |
+			grep -E "^sale |no price|Failed with" >/dev/null; do sleep 0.2; done
 		log' >"$WORK/said" || return
 	cat "$WORK/said"
 	grep -q "$1" "$WORK/said"

@@ -5,6 +5,7 @@
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   senders     500 kills and 50 power losses around numbered messages
+#   sales       the manual's till and office under faults; 30 shops return (MINUTES=10)
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
@@ -38,7 +39,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days distance years released pip asan tsan torture faults fuzzing
-	senders values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
+	senders sales values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -76,6 +77,11 @@ clients() {
 senders() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'numbered messages' processes gcc tests/soak/soak_senders.py -n 6
+}
+
+sales() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'tills and their office' with_hosts processes gcc tests/soak/soak_shop.py
 }
 
 values() {

@@ -1,61 +1,129 @@
 """docs/examples/till.py and office.py, each on a machine with a daemon."""
 
-import contextlib
-import sqlite3
-import sys
-from subprocess import PIPE
-
+import chain
 import pytest
-from build_helpers import ROOT
-from journal_host import JournalHost
-from net import BIN, wait_until
+from machine_helpers import gather, machine
+from net import wait_until
 
 pytestmark = pytest.mark.usefixtures("seedpeer")
 
 
-def start(host, name, *arguments):
-    return host.start([sys.executable, str(ROOT / f"docs/examples/{name}.py"), *arguments, "."],
-                      name, stdin=PIPE, env={"PYTHONPATH": str(BIN / "lib")})
+class Shop:
+    def __init__(self, net):
+        self.seed, = net.start_seeds(1)
+        self.head, self.host = machine(net, "office"), machine(net, "shop")
+        self.head.configure(chain.OFFICE)
+        gather(net, self.head, self.host)
+        self.office_db = self.head.directory / "office.db"
+        self.till_db = self.host.directory / "till.db"
+        self.start_office()
+        wait_until(lambda: self.host.run("--get", "price.cake").stdout == b"400")
+        self.start_till()
+
+    def start_office(self):
+        self.office = chain.start(self.head, "office", ".", expect=None)
+        ask = "query", "price", "tea", "--machine=office"
+        wait_until(lambda: b"ok  250" in self.host.run(*ask).stdout, 30, "the office answers")
+
+    def start_till(self, directory="."):
+        self.till = chain.start(self.host, "till", "shop-1", directory, expect=None)
+        return self.till
+
+    def sell(self, item="tea"):
+        return self.till.prompt(item, rf"^sold {item} for (\d+) cents\n", 30)[1]
+
+    def wait_delivered(self, *more):
+        """Waits until the office has the sales of the till, and these, but no others."""
+        expected = sorted({*chain.sales(self.till_db), *more})
+        wait_until(lambda: chain.sales(self.office_db) == expected, 60, "the office has them")
+        return expected
 
 
-def sql(host, name, statement):
-    with contextlib.closing(sqlite3.connect(host.directory / f"{name}.db", timeout=30)) as db, db:
-        return db.execute(statement).fetchall()
+@pytest.fixture
+def shop(net):
+    with chain.programs_end(net):
+        yield Shop(net)
 
 
-def sell(till, item):
-    """Returns the price, and where the sale is."""
-    return till.prompt(item, rf"^sold {item} for (\d+) cents\nsale \d+ is (.*)\n").groups()
+def test_it_sells_offline_and_delivers_later(net, shop):
+    shop.host.run("--put", "price.tea", "199", check=True)  # tells the list from the answer
+    wait_until(lambda: shop.sell() == "250")
+    shop.till.prompt("coal\nno key", "^coal has no price\nno key has no price", 30)
+    online = len(shop.wait_delivered())
+    shop.office.kill()
+    assert shop.sell() == "199"
+    shop.seed.kill()
+    shop.head.down()
+    assert shop.sell("cake") == "400"
+    queued = f"sale {online + 2} is queued on this machine"
+    wait_until(lambda: queued in chain.said(shop.till), 60)
+    assert f"sale {online + 1} is at the office" not in chain.said(shop.till)
 
-
-def test_every_sale_reaches_the_office_once(net):
-    seed, = net.start_seeds(1)
-    head = JournalHost(net, "office", peer__name="office",
-                       queries__price="unix:/proc/self/cwd/price.sock").up()
-    shop = JournalHost(net, "shop", peer__name="shop").up()
-    office = start(head, "office")
-    wait_until(lambda: shop.run("--get", "price.cake").stdout == b"400")
-    shop.run("--put", "price.tea", "199", check=True)  # tells the list from the office's answer
-    till = start(shop, "till", "shop-1")
-    wait_until(lambda: sell(till, "tea") == ("250", "at the office"))
-    till.prompt("coal\nno key", "^coal has no price\nno key has no price")
-    shop.run("--send", "--topic", "sales.shop-1", "not JSON", check=True)
-
-    office.kill()
-    assert sell(till, "tea")[0] == "199"
-    seed.kill()
-    head.down()
-    shop.wait_status(neighbors=0)
-    assert sell(till, "cake") == ("400", "queued on this machine")
-
-    till.kill()
-    sql(shop, "till", "INSERT INTO sales (item, cents) VALUES ('stored, but not published', 1)")
     net.seed(0)
-    head.up()
-    shop.restart()
-    office, till = start(head, "office"), start(shop, "till", "shop-1")
-    query = "SELECT id, item, cents FROM sales ORDER BY id"
-    wait_until(lambda: sql(head, "office", query) == sql(shop, "till", query))
-    office.kill()
-    till.popen.stdin.close()
-    assert till.wait() == 0
+    shop.head.up()
+    shop.start_office()
+    assert len(shop.wait_delivered()) == online + 2
+    shop.till.popen.stdin.close()
+    assert shop.till.wait(60) == 0
+    assert f"sale {online + 2} is at the office" in chain.said(shop.till)
+    assert shop.head.status()["store_messages"] == 0
+
+
+def test_restores_and_new_disks_lose_and_repeat_nothing(shop, tmp_path):
+    shop.sell()
+    shop.wait_delivered()
+    chain.back_up(shop.till_db, tmp_path / "till.db")
+    chain.back_up(shop.office_db, tmp_path / "office.db")
+    chain.add_sales(shop.till_db, [("bun", 1)] * 20)
+    shop.sell()
+    shop.wait_delivered()
+
+    shop.office.kill()
+    chain.back_up(tmp_path / "office.db", shop.office_db)
+    shop.start_office()
+    shop.sell()
+    earlier = shop.wait_delivered()
+    assert len(earlier) == 23
+
+    for backup in tmp_path / "till.db", tmp_path / "new disk":
+        shop.till.kill()
+        chain.back_up(backup, shop.till_db)
+        shop.start_till()
+        shop.sell("cake")
+        earlier = shop.wait_delivered(*earlier)
+    assert len(earlier) == 25
+
+    (shop.host.directory / "second").mkdir()
+    shop.start_till("second")
+    shop.sell()
+    second, = chain.sales(shop.host.directory / "second/till.db")
+    shop.wait_delivered(second, *earlier)
+
+
+def test_large_and_invalid_sales_block_no_others(shop):
+    shop.sell()
+    invalid = [("tea", "free"), (None, 1), (b"\xff", 1), ("x" * 70_000, 1)]
+    chain.add_sales(shop.till_db, invalid + [("\N{TEACUP WITHOUT HANDLE}" * 1000, 1)] * 30)
+    chain.add_sales(shop.till_db, [("bun", 1)] * 2000)
+    shop.sell()
+    wait_until(lambda: "sale 2036 is at the office" in chain.said(shop.till), 60)
+    assert len(chain.sales(shop.office_db)) == 2032
+    assert chain.sql(shop.office_db, "SELECT id FROM invalid ORDER BY id") == [
+        (2,), (3,), (4,), (5,)]
+    assert {line for line in chain.said(shop.till) if "invalid" in line} == {
+        f"sale {number} is invalid" for number in range(2, 6)}
+    assert "sale 5 of 'shop-1' is invalid" in shop.office.err()
+
+    for data in "{", "[]", '{"shop": 1, "after": [1]}', '{"shop": 1, "after": 0, "sales": [1]}':
+        assert b"failed" in shop.host.run("query", "sales", data, "--machine=office").stdout
+    shop.sell()
+    wait_until(lambda: "sale 2037 is at the office" in chain.said(shop.till), 60)
+
+
+def test_a_truncated_answer_is_none(shop):
+    (shop.head.directory / "long.sh").write_text('printf %s "$1"; printf "%70000s"')
+    shop.head.reload(queries__price="sh long.sh 1",
+                     queries__sales="""sh long.sh '{"stored": true, "invalid": []}'""")
+    assert shop.sell() == "250"
+    wait_until(lambda: "no delivery: truncated" in shop.till.err(), 60)
+    assert "at the office" not in shop.till.out().decode()

@@ -108,6 +108,12 @@ def test_an_installation_under_other_names_fits_together_and_can_be_taken_back(n
     if shutil.which("mandoc"):
         check_pages(stage)
     check_links(stage)
+    for name in "till.py", "till.service", "office.py", "office.service":
+        for installed, source in (("doc/seedpeer/examples", "packaging/retired"),
+                                  ("seedpeer/shop", "docs/examples")):
+            assert (stage / "usr/share" / installed / name).read_text() == (
+                ROOT / source / name).read_text()
+    assert "seedpeer/shop/till.py" in (stage / "usr/share/doc/seedpeer/library.md").read_text()
     check_deploy(net, stage)
     for name in "values", "queries", "maintenance", "operating":
         text = (stage / f"usr/share/doc/seedpeer/{name}.md").read_text()
