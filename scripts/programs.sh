@@ -49,7 +49,7 @@ sell_online() { sell '^sale .* is at the office' && ! grep 'price list' "$WORK/s
 sales() {
 	on "$1" "runuser -u $2 -- python3 -c 'import sqlite3, sys
 print(sqlite3.connect(sys.argv[1]).execute(sys.argv[2]).fetchall())' \
-		/var/lib/$2/$2.db 'SELECT id, item, cents FROM sales ORDER BY id'"
+		/var/lib/shop/$2/$2.db 'SELECT id, item, cents FROM sales ORDER BY id'"
 }
 
 has_all_sales() { sales shop17 till | grep -F tea | diff - <(sales office office); }

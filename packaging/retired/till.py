@@ -2,7 +2,7 @@
 # This program can lose sales. It stays here unchanged, because existing units run this path.
 # It sends sales as messages. A full store evicts them before the office has read them, and the
 # office ignores the reused numbers of a till that was restored or got a new disk.
-# Copy the programs in share/seedpeer/shop instead. They need new databases on both sides.
+# Copy the programs and units in share/seedpeer/shop instead. They start with new databases.
 """A till that also sells offline. Each sale reaches office.py, even if the till is killed.
 
 usage: till.py SHOP DIRECTORY      then type an item, such as `tea`, for each sale

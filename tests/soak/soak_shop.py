@@ -25,7 +25,7 @@ class Chain:
         self.network, self.head, self.hosts = network, servers[0], hosts
         self.office_db, self.programs = self.head.directory / "office.db", {}
         self.head.down()
-        self.head.configure(chain.OFFICE)
+        self.head.configure({**chain.OFFICE, "peer.name": "office"})
         for host in self.head, *hosts:
             host.up()
         self.start(self.head)

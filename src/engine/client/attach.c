@@ -286,8 +286,8 @@ bool attach_probe(struct profile o, struct attach *a)
 	struct buf why = { 0 };
 	bool found;
 
-	*a = (struct attach){ &o, o.config, .values = a->values, .stop_fd = -1,
-			      .conn.fd = -1 };
+	*a = (struct attach){ &o, o.config, .values = a->values,
+			      .hasty = a->hasty, .stop_fd = -1, .conn.fd = -1 };
 	found = attach_daemon(a, &why) >= OFFER_PARTIAL;
 	a->profile = NULL;
 	framed_close(&a->conn);

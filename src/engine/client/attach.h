@@ -42,8 +42,8 @@ struct attach {
  * OFFER_PARTIAL, and prefers one that has a neighbor. If a daemon exists but
  * offers less than OFFER_FULL, *why has the reason. */
 enum offer attach_daemon(struct attach *a, struct buf *why);
-/* Returns whether a daemon answers, and hangs up. Of *a, only `values` is read.
- */
+/* Returns whether a daemon answers, and hangs up. Of *a, only `values` and
+ * `hasty` are read. */
 bool attach_probe(struct profile o, struct attach *a);
 /* Tries the sockets for readers, after attach_daemon has set `denied` and *why.
  * OFFER_NONE: one may be available soon. */

@@ -57,7 +57,7 @@ enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
 /* A daemon can give only what it has. */
 static void warn_if_cut_off(const struct peer *p)
 {
-	struct attach a = { 0 };
+	struct attach a = { .hasty = true };
 
 	if (p->run.attached && attach_probe(p->profile, &a) && !a.has_neighbor)
 		complain("peer: warning: the local daemon has no neighbor, so "

@@ -4,7 +4,7 @@ import time
 
 from api_host import ApiHost
 from journal_host import JournalHost, pair
-from net import wait_until
+from net import PEER, SLOW, freeze, wait_until
 
 SMALL = {"gossip__store_messages": 100}
 
@@ -59,3 +59,15 @@ def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
     done = host.run("receive", "--wait=0.2")
     assert (done.returncode, done.stdout) == (0, b"sale\n")
     assert b"has no neighbor, so messages may be missing" in done.stderr
+
+
+def test_receive_does_not_wait_long_for_a_frozen_daemon_to_name_its_neighbors(net):
+    net.start_seeds(1)
+    host = JournalHost(net).up()
+    host.send(["sale"])
+    reader = host.start([PEER, "receive", "--wait=2"], "reader")
+    wait_until(lambda: reader.out() == b"sale\n")
+    freeze(host.process.pid)
+    began = time.monotonic()
+    assert reader.wait() == 0 and time.monotonic() - began < 2 + 1.5 * SLOW
+    host.process.kill()
