@@ -51,6 +51,7 @@ def answer(db: sqlite3.Connection, query: seedpeer.Query) -> None:
 
 def main(directory: Path) -> None:
     db = sqlite3.connect(directory / "office.db")
+    db.execute("PRAGMA synchronous = EXTRA")  # by default, a power loss can undo a commit
     db.executescript(TABLES)
     with seedpeer.Peer({"receive": False}) as peer:
         for item, cents in PRICES.items():

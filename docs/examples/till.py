@@ -113,6 +113,7 @@ def courier(peer: seedpeer.Peer, path: Path, shop: str, sold: threading.Event,
 
 def main(shop: str, directory: Path) -> None:
     db = sqlite3.connect(directory / "till.db")
+    db.execute("PRAGMA synchronous = EXTRA")  # by default, a power loss can undo a commit
     db.execute(f"CREATE TABLE IF NOT EXISTS {SALES}")
     sold, closing = threading.Event(), threading.Event()
     with seedpeer.Peer({"receive": False}) as peer:
