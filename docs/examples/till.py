@@ -52,7 +52,11 @@ def price_of(peer: seedpeer.Peer, item: str) -> bytes | None:
         return ask(peer, "price", item, timeout=1)
     except OSError as error:
         say(f"using the price list: {error}", sys.stderr)
-    return peer.get(f"price.{item}")
+    try:
+        return peer.get(f"price.{item}")
+    except OSError as error:
+        say(f"no price list: {error}", sys.stderr)
+        return None
 
 
 def next_batch(db: sqlite3.Connection, done: int) -> list[Sale]:
@@ -101,7 +105,7 @@ def courier(peer: seedpeer.Peer, path: Path, shop: str, sold: threading.Event,
             while done < newest:
                 done = deliver(peer, db, shop, done)
             pause, retry = CHECK_SECONDS, 1
-        except (OSError, ValueError, sqlite3.Error) as error:
+        except (OSError, ValueError, KeyError, TypeError, sqlite3.Error) as error:
             say(f"no delivery: {error}", sys.stderr)
             if done < newest:
                 say(f"sale {newest} is queued on this machine")
@@ -122,7 +126,7 @@ def main(shop: str, directory: Path) -> None:
         thread.start()
         for item in map(str.strip, sys.stdin):
             price = price_of(peer, item) if re.fullmatch("[a-z0-9]{1,40}", item) else None
-            if price is None:
+            if price is None or not re.fullmatch(b"-?[0-9]{1,15}", price.strip()):
                 say(f"{item} has no price")
                 continue
             with db:

@@ -127,3 +127,14 @@ def test_a_truncated_answer_is_none(shop):
     assert shop.sell() == "250"
     wait_until(lambda: "no delivery: truncated" in shop.till.err(), 60)
     assert "at the office" not in shop.till.out().decode()
+
+
+def test_a_wrong_answer_or_price_stops_neither_thread(shop):
+    shop.head.reload(queries__sales="echo {}")
+    shop.sell()
+    wait_until(lambda: "no delivery: 'stored'" in shop.till.err(), 60)
+    shop.host.run("--put", "price.bun", "2.50", check=True)
+    shop.till.prompt("bun", "^bun has no price", 30)
+    shop.head.reload(queries__sales=chain.OFFICE["queries.sales"])
+    shop.sell()
+    assert len(shop.wait_delivered()) == 2
