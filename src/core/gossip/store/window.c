@@ -68,22 +68,30 @@ static size_t take_samples(const struct step *s, struct sample v[SAMPLES])
 	return n;
 }
 
+/* It takes the shortest estimate that rests on at least half of the samples, so
+ * that a quiet beginning does not hide the present rate. */
 int64_t window_ms(const struct step *s)
 {
-	int64_t max_ms = s->n->config->store.max_age_ms, age_ms = 0;
+	int64_t max_ms = s->n->config->store.max_age_ms, ms = INT64_MAX;
 	struct sample v[SAMPLES];
 	size_t n = s->g->store.first != NULL ? take_samples(s, v) : 0;
-	uint64_t share = 0;
+	uint64_t share = 0, all = 0;
 
 	qsort(v, n, sizeof *v, by_age);
+	for (size_t i = 0; i < n; i++)
+		all += v[i].share;
 	for (size_t i = 0; i < n && share < WHOLE / 2; i++) {
+		int64_t age_ms = MIN(v[i].age_ms, max_ms);
+
 		share += v[i].share;
-		age_ms = MIN(v[i].age_ms, max_ms);
+		if (share >= WHOLE / 2)
+			ms = MIN(ms, age_ms);
+		else if (2 * share >= all &&
+			 s->g->store.count >= ENOUGH_MESSAGES &&
+			 (share >= ENOUGH_SHARE ||
+			  age_ms >= MIN(ENOUGH_MS, max_ms)))
+			ms = MIN(ms, age_ms * (int64_t)(WHOLE / 2) /
+					     (int64_t)MAX(share, 1));
 	}
-	if (share >= WHOLE / 2)
-		return age_ms;
-	if (s->g->store.count < ENOUGH_MESSAGES ||
-	    (share < ENOUGH_SHARE && age_ms < MIN(ENOUGH_MS, max_ms)))
-		return -1;
-	return MIN(age_ms * (int64_t)(WHOLE / 2) / (int64_t)MAX(share, 1), max_ms);
+	return ms == INT64_MAX ? -1 : MIN(ms, max_ms);
 }

@@ -89,3 +89,12 @@ TEST(it_never_exceeds_the_life_of_a_quiet_publishers_message)
 		assert_in_range(seq, 395, 405);
 	}
 }
+
+TEST(a_quiet_beginning_does_not_hide_the_present_rate)
+{
+	struct fixture *f = fixture_with_store(10000);
+
+	arrive(f, 1, 100, 5 * HOUR);
+	arrive(f, 101, 1000, 10000);
+	assert_in_range(window(f), 49000000, 50100000);
+}
