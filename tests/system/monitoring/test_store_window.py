@@ -1,8 +1,10 @@
 """What a user learns about the longest absence, and about history that may be missing."""
 
+import struct
 import time
 
 from api_host import ApiHost
+from fixtures import preloaded
 from journal_host import JournalHost, pair
 from net import PEER, SLOW, freeze, wait_until
 
@@ -71,3 +73,24 @@ def test_receive_does_not_wait_long_for_a_frozen_daemon_to_name_its_neighbors(ne
     began = time.monotonic()
     assert reader.wait() == 0 and time.monotonic() - began < 2 + 1.5 * SLOW
     host.process.kill()
+
+
+def test_the_note_ends_at_three_days_and_a_wrong_clock_does_not_end_it(net):
+    def shift(wall_hours, boot_hours):
+        with open(clock, "r+b") as file:
+            file.write(struct.pack("qqq", wall_hours * 3600, 0, boot_hours * 3600))
+    clock = net.directory / "clock"
+    clock.write_bytes(bytes(24))
+    net.start_seeds(1)
+    host = JournalHost(net, **SMALL)
+    host.env.update(preloaded("clock_shim", net.directory), CLOCK_SHIM=str(clock))
+    host.up().send(range(60))
+    shift(1000, 0)
+    assert window(host) < 3600
+    host.restart()
+    assert window(host) < 3600
+    shift(1071, 71)
+    wait_until(lambda: host.diagnosis("store") and window(host) // 3600 == 71)
+    shift(1073, 73)
+    wait_until(lambda: window(host) // 3600 == 73)
+    assert host.diagnosis("store") == []

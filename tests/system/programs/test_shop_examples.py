@@ -1,9 +1,13 @@
 """docs/examples/till.py and office.py, each on a machine with a daemon."""
 
+import sys
+from subprocess import PIPE
+
 import chain
 import pytest
+from build_helpers import ROOT
 from machine_helpers import gather, machine
-from net import wait_until
+from net import BIN, wait_until
 
 pytestmark = pytest.mark.usefixtures("seedpeer")
 
@@ -138,3 +142,23 @@ def test_a_wrong_answer_or_price_stops_neither_thread(shop):
     shop.head.reload(queries__sales=chain.OFFICE["queries.sales"])
     shop.sell()
     assert len(shop.wait_delivered()) == 2
+
+
+def test_it_delivers_before_it_closes(shop):
+    shop.sell()
+    chain.add_sales(shop.till_db, [("bun", 1)] * 5000)
+    shop.till.popen.stdin.close()
+    assert shop.till.wait(60) == 0
+    assert len(chain.sales(shop.office_db)) == 5001
+
+
+def test_an_idle_till_notices_a_restored_office(shop):
+    shop.till.kill()
+    hurried = "import pathlib, till; till.CHECK_SECONDS = 0.2; till.main('s', pathlib.Path())"
+    shop.till = shop.host.start([sys.executable, "-Bc", hurried], "till", stdin=PIPE, expect=None,
+                                env={"PYTHONPATH": f"{BIN}/lib:{ROOT}/docs/examples"})
+    shop.sell()
+    shop.wait_delivered()
+    for _ in range(3):  # the sale itself may cause one more check
+        chain.sql(shop.office_db, "DELETE FROM sales")
+        shop.wait_delivered()

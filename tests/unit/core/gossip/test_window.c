@@ -98,3 +98,25 @@ TEST(a_quiet_beginning_does_not_hide_the_present_rate)
 	arrive(f, 101, 1000, 10000);
 	assert_in_range(window(f), 49000000, 50100000);
 }
+
+TEST(old_messages_that_arrive_late_count_by_their_age)
+{
+	struct fixture *f = fixture_with_store(1000);
+
+	arrive(f, 1, 600, 1000);
+	for (int seq = 1; seq <= 300; seq++) {
+		play(f, "0 sends b%d", seq);
+		f->node->g.store.first->prev->came.at_ms -= DAY;
+	}
+	assert_in_range(window(f), 490000, 505000);
+}
+
+TEST(what_a_quiet_run_left_long_ago_does_not_count)
+{
+	struct fixture *f = fixture_with_store(2000);
+
+	for (int seq = 1; seq <= 600; seq++)
+		play(f, "0 sends b%d; jump 60000", seq);
+	arrive(f, 1, 6000, 1000);
+	assert_in_range(window(f), 980000, 1002000);
+}
