@@ -25,6 +25,7 @@ RETRY_SECONDS = 60  # at most, after a failure
 # A restored till reuses ids, so the office tells sales apart by their random uid.
 SALES = "sales (id INTEGER PRIMARY KEY, uid NOT NULL DEFAULT (hex(randomblob(16))), item, cents)"
 Sale = tuple[int, str, object, object]
+last_prices: dict[str, bytes] = {}  # for sales while the daemon is stopped
 
 
 def encode(data: object) -> str:
@@ -47,7 +48,7 @@ def ask(peer: seedpeer.Peer, name: str, data: str, timeout: float) -> bytes:
 
 
 def price_of(peer: seedpeer.Peer, item: str) -> bytes | None:
-    """Asks the office. Without an answer, it uses this machine's copy of the price list."""
+    """Asks the office. Without an answer, it uses the daemon's copy of the price list."""
     try:
         return ask(peer, "price", item, timeout=1)
     except OSError as error:
@@ -56,7 +57,7 @@ def price_of(peer: seedpeer.Peer, item: str) -> bytes | None:
         return peer.get(f"price.{item}")
     except OSError as error:
         say(f"no price list: {error}", sys.stderr)
-        return None
+        return last_prices.get(item)
 
 
 def next_batch(db: sqlite3.Connection, done: int) -> list[Sale]:
@@ -129,6 +130,7 @@ def main(shop: str, directory: Path) -> None:
             if price is None or not re.fullmatch(b"-?[0-9]{1,15}", price.strip()):
                 say(f"{item} has no price")
                 continue
+            last_prices[item] = price
             with db:
                 db.execute("INSERT INTO sales (uid, item, cents) VALUES (?, ?, ?)",
                            [uuid.uuid4().hex, item, int(price)])

@@ -7,6 +7,7 @@ import contextlib
 import os
 import random
 import shutil
+import signal
 import statistics
 import time
 
@@ -131,6 +132,7 @@ class Faults:
 def test_each_sale_arrives_once_under_faults(net, figures):
     seed = int(os.environ.get("SEED", random.randrange(10**6)))
     end, count = time.monotonic() + 60 * float(os.environ.get("MINUTES", 10)), 0
+    signal.alarm(int(end - time.monotonic()) + 600)  # replaces the time limit of slow tests
     with open_chain(net, 4) as shops_:
         faults = Faults(shops_, random.Random(seed))
         for host in shops_.hosts:

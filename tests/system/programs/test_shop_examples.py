@@ -162,3 +162,13 @@ def test_an_idle_till_notices_a_restored_office(shop):
     for _ in range(3):  # the sale itself may cause one more check
         chain.sql(shop.office_db, "DELETE FROM sales")
         shop.wait_delivered()
+
+
+@pytest.mark.slow
+def test_it_sells_at_the_last_price_while_its_daemon_is_stopped(shop):
+    shop.sell()
+    shop.host.down()
+    assert shop.sell() == "250"
+    shop.host.up()
+    shop.sell()
+    assert len(shop.wait_delivered()) == 3
