@@ -128,6 +128,7 @@ def main(shop: str, directory: Path) -> None:
         for item in map(str.strip, sys.stdin):
             price = price_of(peer, item) if re.fullmatch("[a-z0-9]{1,40}", item) else None
             if price is None or not re.fullmatch(b"-?[0-9]{1,15}", price.strip()):
+                last_prices.pop(item, None)
                 say(f"{item} has no price")
                 continue
             last_prices[item] = price
