@@ -37,7 +37,9 @@
 	X(SYSTEM, "system error")              \
 	X(NO_RELAY, "no seed can relay the connection") \
 	X(OTHER_MEMBER, "another member answers there") \
-	X(NO_ROUTE, "no route from this host")
+	X(NO_ROUTE, "no route from this host") \
+	X(NO_SEED, "a login page or another program answers") \
+	X(MISLED, "no seed answers at its new address")
 
 enum err {
 #define ERR_ENUM(name, text) ERR_##name,

@@ -1,9 +1,11 @@
 #include "map/ask.h"
 
 #include "io/transport/dial.h"
+#include "io/net/family.h"
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/transport/distance.h"
+#include "io/transport/seed_talk.h"
 
 #include <stdlib.h>
 
@@ -144,15 +146,34 @@ struct answer *ask_peer(const struct question *q, const struct addr *to)
 	return ask(q, q->to_peers, to, 1, ERR_OK);
 }
 
+/* Asks in the family of `like`, or in the usual one if that is none. */
+static struct answer *ask_in(const struct question *q,
+			     const struct config_seed *seed,
+			     const struct addr *like)
+{
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n = 0, count;
+	enum err e = seed_names_look_up(seed, like, q->waker, v, &n, &count);
+
+	return ask(q, q->to_seeds, v, e == ERR_OK ? n : 0, e);
+}
+
 static struct answer *ask_by_name(const struct question *q,
 				  const struct config_seed *seed)
 {
-	const struct addr any = { 0 };
-	struct addr v[SOCK_RESOLVE_MAX];
-	size_t n = 0, count;
-	enum err e = seed_names_look_up(seed, &any, q->waker, v, &n, &count);
+	struct addr other = { 0 };
+	struct answer *a = ask_in(q, seed, &other);
 
-	return ask(q, q->to_seeds, v, e == ERR_OK ? n : 0, e);
+	if (a != NULL && a->e != ERR_OK && seed->of > 1)
+		other = family_test(seed->host, &a->who, -1, q->waker,
+				    clock_ms() + ASK_MS + distance_ms(1));
+	if (!addr_is_none(&other)) {
+		answer_release(a);
+		a = ask_in(q, seed, &other);
+	}
+	if (a != NULL)
+		seed_talk_note(seed, &a->who, a->e, !addr_is_none(&other));
+	return a;
 }
 
 /* Returns whether a slow name server replaces the address that has failed. The

@@ -192,8 +192,9 @@ enum err member_start(struct member *me)
 		e = tunnels_start(&me->tunnels, me, hub_on_line,
 				  seeds_note_key);
 	if (e == ERR_OK)
-		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
-	if (e == ERR_OK && !addr_is_none(&me->memory.direct))
+		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed,
+				reach_retest_now);
+	if (e == ERR_OK && me->memory.resumed)
 		e = reach_retest(me);
 	if (e != ERR_OK)
 		return e;

@@ -192,6 +192,10 @@ void memory_begin(struct member *me, struct node_options *o)
 	struct facts now = me->memory.last;
 	uint64_t chance;
 
+	if (!addr_is_none(&o->relayed)) {
+		me->memory.direct = o->self.addr;
+		me->memory.learn_address = o->learn_address;
+	}
 	if (me->state == NULL)
 		return;
 	/* Random, because a restored disk has the same number each time. */
@@ -203,8 +207,7 @@ void memory_begin(struct member *me, struct node_options *o)
 	o->known_count = me->memory.last.known_count;
 	if (!addr_is_none(&o->relayed) &&
 	    (now.lan.n > 0 ? facts_fit_lan(&now, &o->self.addr) : now.relayed)) {
-		me->memory.direct = o->self.addr;
-		me->memory.learn_address = o->learn_address;
+		me->memory.resumed = true;
 		o->self.addr = o->relayed;
 		o->learn_address = false;
 	}

@@ -31,10 +31,11 @@ struct facts {
 struct memory {
 	struct facts last;   /* of the run before */
 	_Atomic int64_t successor_ms; /* see memory_previous: until when */
-	/* If this run has resumed the relayed address: what it would have
-	 * started with otherwise. Constant once the threads run. */
+	/* If this run may be relayed: its direct address at the start, and
+	 * whether it has resumed the relayed one. Constant once the threads run. */
 	struct addr direct;
-	bool learn_address;
+	bool learn_address, resumed;
+	_Atomic bool retesting; /* see reach_retest_now */
 	struct hash written; /* what the file says */
 	int64_t next_ms;     /* when to look for changes */
 	bool unread;         /* the disk failed, so `last` may be wrong */

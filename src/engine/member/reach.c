@@ -311,7 +311,11 @@ static bool is_open(struct retest *x, const struct addr *a, struct waker *w)
 	struct member *me = x->me;
 	struct message m = { MSG_REGISTER, .reg = { .id = { TEST_INCARNATION, *a },
 						    .relays = true } };
-	struct asker as = { &me->to_seeds, .from = &me->memory.direct };
+	/* The route may have moved since the start, so it chooses the source. */
+	struct addr from = me->memory.learn_address
+				   ? (struct addr){ .family = a->family }
+				   : me->memory.direct;
+	struct asker as = { &me->to_seeds, .from = &from };
 	const struct config *c; /* a reload may replace it meanwhile */
 	size_t yes = 0, no = 0;
 
@@ -357,6 +361,8 @@ static void retest(struct retest *x, struct waker *w)
 		news.direct = seen;
 	}
 	former = hub_self(me->hub);
+	if (!addr_is_relayed(&former.addr))
+		return;
 	news.addr = former.addr;
 	seeds_withdraw(me->seeds, &former);
 	hub_on_line(me->hub, &news);
@@ -372,6 +378,15 @@ static void run_retest(struct job *job, struct waker *w, bool stopped)
 	     ms = MIN(2 * ms, RETEST_MAX_MS))
 		retest(x, w);
 	free(x);
+}
+
+void reach_retest_now(struct member *me, struct waker *w)
+{
+	if (addr_is_none(&me->memory.direct) ||
+	    atomic_exchange(&me->memory.retesting, true))
+		return;
+	retest(&(struct retest){ .me = me }, w);
+	me->memory.retesting = false;
 }
 
 enum err reach_retest(struct member *me)

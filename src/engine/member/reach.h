@@ -12,6 +12,8 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b);
 /* Tests in the background whether a peer that has resumed its relayed address
  * can be dialed by now, and then gives it its direct address (R28). */
 enum err MUST_CHECK reach_retest(struct member *me);
+/* Runs that test once, for any relayed peer, unless such a call is running. */
+void reach_retest_now(struct member *me, struct waker *w);
 /* Counts a connection that began with Liveliness, if another host made it.
  * probe: it came to the port with a nonce, which only a seed's dial has. */
 void reach_note_call(struct member *me, const struct addr *remote, bool probe);

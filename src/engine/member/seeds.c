@@ -40,6 +40,7 @@ struct standing {
 	bool alone;  /* and nobody else */
 	int64_t shared_until_ms; /* see seeds_name_is_shared */
 	bool held;
+	struct addr you; /* as it saw this peer at the last Register */
 	enum join_verdict verdict; /* of the last Register, */
 	enum err error;            /* and how that ended */
 	enum company company;
@@ -54,6 +55,7 @@ struct seeds {
 	struct member *me;
 	on_seed *ended;
 	on_machines *review;
+	on_return *retest;
 	char abouts[2][ABOUT_MAX + 1]; /* at the start, and after a move */
 	const char *_Atomic about;
 	_Atomic uint64_t doubts; /* calls of seeds_doubt */
@@ -253,6 +255,7 @@ static bool note_answer(struct seeds *s, const struct config_seed *seed,
 		s->seen_as = list->you;
 	if (l != NULL && list != NULL) {
 		l->asked = true;
+		l->you = list->you;
 		l->listed = list->reachable;
 		l->alone = list->count <= 1;
 		l->shared_until_ms =
@@ -299,7 +302,7 @@ static void note_company(const struct seed_job *j, enum err e,
 		return;
 	if (e == ERR_OK)
 		company = company_in(&reply->peer_list, &j->own);
-	else if (e == ERR_KEY || e == ERR_NETWORK)
+	else if (e == ERR_KEY || e == ERR_NETWORK || e == ERR_NO_SEED)
 		company = COMPANY_REFUSED;
 	mutex_lock(&j->seeds->mu);
 	standing = standing_locked(j->seeds, &j->seed);
@@ -461,8 +464,8 @@ static void log_name(const struct seed_job *j)
 		log_event(
 			j->seeds->me->log, LOG_WARN, KIND_WARNING, WAY_NONE,
 			"seed", NULL,
-			"%s does not resolve: %s; using its remembered address",
-			j->seed.host, err_text(e));
+			"%s%s: %s; using its remembered address", j->seed.host,
+			e == ERR_MISLED ? "" : " does not resolve", err_text(e));
 }
 
 /* The verdict of a seed on who registers. */
@@ -554,9 +557,13 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 			  (unsigned long long)reply->peer_list.count);
 }
 
-/* A refusal proves that the host can be reached, as this host always can. */
-static bool is_unreached(const struct addr *who, enum err e)
+/* A refusal proves that the host can be reached, as this host always can. But
+ * the router of a relayed peer may answer in the place of any seed. */
+static bool is_unreached(const struct addr *own, const struct addr *who,
+			 enum err e)
 {
+	if (addr_is_relayed(own))
+		return e != ERR_OK;
 	return e != ERR_OK && e != ERR_REFUSED && e != ERR_KEY &&
 	       e != ERR_NETWORK && e != ERR_RESET && e != ERR_CLOSED &&
 	       !addr_is_loopback(who);
@@ -568,7 +575,7 @@ static void pass_on(struct seed_job *j, const struct addr *who, enum err e,
 	struct ev_seed ev = { .question = j->question,
 			      .own = j->own,
 			      .answered = e == ERR_OK,
-			      .unreached = is_unreached(who, e) };
+			      .unreached = is_unreached(&j->own, who, e) };
 
 	if (j->question == ASK_DEATH) {
 		ev.death = j->request.death;
@@ -662,15 +669,40 @@ void seeds_leave(struct seeds *s, const struct identity *self)
 	seeds_withdraw(s, self);
 }
 
+/* Returns the source address of a question. After a failure the route chooses
+ * it, because that may have moved to another interface, such as a modem. */
+static struct addr source_of(const struct seed_job *j, const struct standing *l)
+{
+	const struct member *me = j->seeds->me;
+	struct addr from = j->own;
+
+	if ((l->down || (l->asked && !l->listed)) && !addr_is_relayed(&from) &&
+	    addr_is_wildcard(&me->bound) && config_may_relay(me->config))
+		from = (struct addr){ .family = from.family };
+	return from;
+}
+
+/* Returns whether a relayed peer's route has moved to a line without NAT. */
+static bool has_returned(const struct seed_job *j, const struct standing *l,
+			 const struct addr *who, const struct addr *you)
+{
+	struct addr source;
+
+	return addr_is_relayed(&j->own) && l->asked &&
+	       !addr_same_host(you, &l->you) &&
+	       sock_local_toward(who, &source) == ERR_OK &&
+	       addr_same_host(you, &source);
+}
+
 static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 {
 	struct seed_job *j = (struct seed_job *)job;
 	struct member *me = j->seeds->me;
-	struct addr who = { 0 };
+	struct standing known = standing_of(j->seeds, &j->seed);
+	struct addr who = { 0 }, from = source_of(j, &known);
 	size_t count = 0;
-	struct asker as = { &me->to_seeds, &j->own, &count, NULL };
+	struct asker as = { &me->to_seeds, &from, &count, NULL };
 	struct message reply = { 0 };
-	struct standing known;
 	struct identity self;
 	enum err e;
 
@@ -715,6 +747,9 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 	tell_verdict(j, e, &reply.peer_list);
 	if (e == ERR_OK && j->question == ASK_REGISTER && me->is_daemon)
 		j->seeds->review(me, &j->seed, &reply.peer_list.machines, w);
+	if (e == ERR_OK && j->question == ASK_REGISTER &&
+	    has_returned(j, &known, &who, &reply.peer_list.you))
+		j->seeds->retest(me, w);
 	message_clear(&reply);
 	free(j);
 }
@@ -808,7 +843,7 @@ void seeds_rename(struct seeds *s)
 }
 
 enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended,
-		     on_machines *review)
+		     on_machines *review, on_return *retest)
 {
 	struct seeds *s = calloc(1, sizeof *s);
 	enum err e;
@@ -818,6 +853,7 @@ enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended,
 	s->me = me;
 	s->ended = ended;
 	s->review = review;
+	s->retest = retest;
 	seeds_rename(s);
 	s->moved_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	mutex_init(&s->mu);

@@ -20,9 +20,13 @@ typedef void on_seed(struct hub *h, const struct config_seed *who,
 /* Then gives a daemon the machines that the seed remembers. It may block. */
 typedef void on_machines(const struct member *me, const struct config_seed *who,
 			 const struct member_list *machines, struct waker *w);
+/* Says that other machines may be able to dial this relayed peer again. It may
+ * block. */
+typedef void on_return(struct member *me, struct waker *w);
 
 enum err MUST_CHECK seeds_start(struct seeds **s, struct member *me,
-				on_seed *ended, on_machines *review);
+				on_seed *ended, on_machines *review,
+				on_return *retest);
 /* Other seeds; what is known of those that stay is kept. */
 void seeds_configure(struct seeds *s, const struct config *c);
 void seeds_ask(struct seeds *s, const struct effect *e);    /* EF_SEED */

@@ -13,10 +13,15 @@
 #define INHERITED_FDS 1024 /* musl has no closefrom */
 #define CHECK_MS 10        /* between checks of a waker */
 #define DOUBT_MS 2500 /* for a look-up, if the last addresses are in doubt */
+#define FALLBACK_MS 60000 /* until a new address that has failed is retried */
 
 struct name {
 	char host[HOST_MAX];
 	struct addresses last;
+	/* The last answer with which a seed has authenticated. The family to
+	 * use comes first. */
+	struct addresses proven;
+	int64_t fallback_ms; /* until then, `proven` serves instead of `last` */
 	enum err error; /* of the last look-up that has ended */
 	enum err told;  /* by lookup_news, since the last success */
 	bool running;   /* a thread uses this entry */
@@ -75,6 +80,28 @@ static bool is_numeric(const char *host)
 	       inet_pton(AF_INET6, host, &ip) == 1;
 }
 
+/* Returns whether the last answer has none of the proven addresses. */
+static bool is_unproven(const struct name *x)
+{
+	for (size_t i = 0; i < x->last.n; i++)
+		if (addresses_have(&x->proven, &x->last.v[i]))
+			return false;
+	return x->proven.n > 0;
+}
+
+/* Returns the entry as callers see it. A filter answers with the wildcard. */
+static struct name view_of(const struct name *x)
+{
+	struct name view = *x;
+
+	if (is_unproven(x) &&
+	    (addr_is_wildcard(x->last.v) || clock_ms() < x->fallback_ms)) {
+		view.last = x->proven;
+		view.error = x->error != ERR_OK ? x->error : ERR_MISLED;
+	}
+	return view;
+}
+
 /* Returns a copy of the entry once its look-up has ended, the deadline has
  * come, or it has run for patience_ms with addresses or for limit_ms without.
  */
@@ -95,7 +122,7 @@ static struct name await(const char *host, struct waker *w, int64_t patience_ms,
 		/* Another caller may have begun the next one already. */
 		bool over = copy.running && copy.began_ms != x->began_ms;
 
-		copy = *x;
+		copy = view_of(x);
 		copy.running &= !over;
 		if (!copy.running || clock_ms() >= MIN(end_ms, deadline_ms) ||
 		    (w != NULL && waker_stopped(w)))
@@ -109,16 +136,18 @@ static struct name await(const char *host, struct waker *w, int64_t patience_ms,
 static void *resolve(void *arg)
 {
 	struct name *x = arg;
-	struct addresses a = await(x->host, NULL, 0, 0).last;
+	struct name known = await(x->host, NULL, 0, 0);
+	struct addresses a = known.last;
 	enum err e;
 
 	remembered_write(x->host, &a, false); /* a reboot empties /run */
+	remembered_write(remembered_proven(x->host).s, &known.proven, false);
 	e = sock_resolve(x->host, 1, a.v, &a.n);
 	mutex_lock(&mu);
 	x->error = e;
 	if (e == ERR_OK) {
 		x->last = a;
-		x->told = ERR_OK;
+		x->told = is_unproven(x) ? x->told : ERR_OK;
 	}
 	mutex_unlock(&mu);
 	remembered_write(x->host, &a, e == ERR_OK);
@@ -131,17 +160,60 @@ static void *resolve(void *arg)
 
 void lookup_recall(const char *host)
 {
-	struct addresses a;
+	struct addresses a, proven;
 	struct name *x;
 
 	if (await(host, NULL, 0, 0).last.n > 0)
 		return;
 	a = remembered_read(host);
+	proven = remembered_read(remembered_proven(host).s);
 	mutex_lock(&mu);
 	x = find(host);
 	if (x != NULL && x->last.n == 0)
 		x->last = a;
+	if (x != NULL && x->proven.n == 0)
+		x->proven = proven;
 	mutex_unlock(&mu);
+}
+
+int lookup_family(const char *host)
+{
+	return await(host, NULL, 0, 0).proven.v[0].family;
+}
+
+void lookup_confirm(const char *host, const struct addr *who, bool switched)
+{
+	struct addresses a = { 0 };
+	struct name *x;
+
+	mutex_lock(&mu);
+	x = is_numeric(host) || addr_is_wildcard(who) ? NULL : find(host);
+	if (x != NULL) {
+		a = addresses_have(&x->last, who) ? x->last : x->proven;
+		addresses_part(a.v, a.n,
+			       switched ? who->family : x->proven.v[0].family);
+		if (addresses_are_same(&a, &x->proven))
+			a.n = 0;
+		else
+			x->proven = a;
+	}
+	mutex_unlock(&mu);
+	remembered_write(remembered_proven(host).s, &a, true);
+}
+
+bool lookup_blame(const char *host, const struct addr *who)
+{
+	bool former = false;
+	struct name *x;
+
+	mutex_lock(&mu);
+	x = is_numeric(host) ? NULL : find(host);
+	if (x != NULL && is_unproven(x)) {
+		former = !addresses_have(&x->last, who);
+		x->fallback_ms = former ? 0 : clock_ms() + FALLBACK_MS;
+	}
+	mutex_unlock(&mu);
+	return former;
 }
 
 /* Leaves an entry to its thread, and returns an idle copy, or NULL. */
@@ -179,6 +251,7 @@ static void start(const char *host, bool fresh)
 	if (idle) {
 		x->running = true;
 		x->restarted = fresh;
+		x->fallback_ms = fresh ? 0 : x->fallback_ms;
 		x->began_ms = clock_ms();
 	}
 	mutex_unlock(&mu);
@@ -260,7 +333,9 @@ enum err lookup_result(const char *host)
 {
 	struct name x = await(host, NULL, 0, 0);
 
-	return x.restarted ? ERR_TIMEOUT : x.error;
+	if (x.restarted)
+		return ERR_TIMEOUT;
+	return x.error == ERR_OK && is_unproven(&x) ? ERR_MISLED : x.error;
 }
 
 enum err lookup_news(const char *host)
@@ -270,9 +345,12 @@ enum err lookup_news(const char *host)
 
 	mutex_lock(&mu);
 	x = find(host);
-	if (x != NULL && x->last.n > 0 && x->error != x->told &&
-	    x->told != ERR_NOT_FOUND)
-		news = x->told = x->error;
+	if (x != NULL && x->last.n > 0 && x->told != ERR_NOT_FOUND) {
+		enum err e = view_of(x).error;
+
+		if (e != x->told && (e != ERR_OK || !is_unproven(x)))
+			news = x->told = e;
+	}
 	mutex_unlock(&mu);
 	return news;
 }

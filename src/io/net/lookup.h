@@ -38,7 +38,8 @@ enum err lookup_news(const char *host);
 /* Starts a look-up even if one runs, because that one may use former settings
  * of the resolver. Returns false if the host is an address. */
 bool lookup_restart(const char *host);
-/* Returns the latest result since then, or ERR_TIMEOUT while there is none. */
+/* Returns the latest result since then, or ERR_TIMEOUT while there is none.
+ * A new address is ERR_MISLED until a seed has authenticated there. */
 enum err lookup_result(const char *host);
 /* Repeats an overdue look-up in a child, which saves the answer. A command
  * calls this as it ends, or it would never learn from a slow name server. */
@@ -49,6 +50,15 @@ void lookup_hand_over(const char *host);
 bool lookup_has_moved(const char *host, const struct addr *from,
 		      struct waker *w, int64_t deadline_ms,
 		      const _Atomic bool *dispensable);
+/* Records that a seed has authenticated there, which retires the name's former
+ * addresses. switched: its usual family has failed, so keep this one. */
+void lookup_confirm(const char *host, const struct addr *who, bool switched);
+/* Records that none answers there. If the name server's addresses are new, the
+ * former ones then serve for a minute, or until they fail too; meanwhile the
+ * error is ERR_MISLED. Returns whether `who` is such a former address. */
+bool lookup_blame(const char *host, const struct addr *who);
+/* Returns the family in which to ask a name's seeds, or ADDR_NONE. */
+int lookup_family(const char *host);
 /* Reads the remembered addresses now, as before giving up privileges. */
 void lookup_recall(const char *host);
 

@@ -46,6 +46,28 @@ bool addresses_have(const struct addresses *a, const struct addr *host)
 	return false;
 }
 
+size_t addresses_part(struct addr *v, size_t n, int family)
+{
+	size_t same = 0;
+
+	for (size_t i = 0; i < n; i++)
+		if (v[i].family == family) {
+			struct addr a = v[i];
+
+			memmove(&v[same + 1], &v[same], (i - same) * sizeof a);
+			v[same++] = a;
+		}
+	return same;
+}
+
+struct hostport_text remembered_proven(const char *host)
+{
+	struct hostport_text name;
+
+	(void)snprintf(name.s, sizeof name.s, "%s@seed", host);
+	return name;
+}
+
 static bool make_path(const char *folder, const char *host, char out[PATH_MAX])
 {
 	return strchr(host, '/') == NULL &&
@@ -105,13 +127,12 @@ struct addresses remembered_read(const char *host)
 	return newest;
 }
 
-/* Compares without regard to the order, which name servers vary. */
-static bool are_same(const struct addresses *a, const struct addresses *b)
+bool addresses_are_same(const struct addresses *a, const struct addresses *b)
 {
 	for (size_t i = 0; i < b->n; i++)
 		if (!addresses_have(a, &b->v[i]))
 			return false;
-	return a->n == b->n;
+	return a->n == b->n && a->v[0].family == b->v[0].family;
 }
 
 void remembered_write(const char *host, const struct addresses *a, bool fresh)
@@ -129,7 +150,7 @@ void remembered_write(const char *host, const struct addresses *a, bool fresh)
 		struct atomic_file file = { AT_FDCWD, .path = path };
 		struct addresses old = read_file(folders[i], host, &st);
 
-		if ((old.n == 0 || (fresh && !are_same(a, &old))) &&
+		if ((old.n == 0 || (fresh && !addresses_are_same(a, &old))) &&
 		    stat(folders[i], &st) == 0 && st.st_uid == geteuid() &&
 		    (st.st_uid != 0 || directory_is_exclusive(folders[i], 0)) &&
 		    make_path(folders[i], host, path))

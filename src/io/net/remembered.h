@@ -21,6 +21,13 @@ struct addresses remembered_read(const char *host);
  * path must too. Unless they are `fresh` from the name server, they replace no
  * others. */
 void remembered_write(const char *host, const struct addresses *a, bool fresh);
+/* Returns the name under which a host's proven addresses are remembered. */
+struct hostport_text remembered_proven(const char *host);
+
 bool addresses_have(const struct addresses *a, const struct addr *host);
+/* Compares the first family and the hosts, whose order name servers vary. */
+bool addresses_are_same(const struct addresses *a, const struct addresses *b);
+/* Moves the addresses of that family to the front, and returns their number. */
+size_t addresses_part(struct addr *v, size_t n, int family);
 
 #endif

@@ -31,6 +31,22 @@ static enum err not_ours(struct greeted *out, const char *what)
 
 /* --- dialing ---------------------------------------------------------- */
 
+/* Sends the hello, and receives the answer. A member sends all of it or none,
+ * so a part is ERR_SYNTAX. */
+static enum err exchange(int fd, const uint8_t first[CHANNEL_FIRST_BYTES],
+			 uint8_t second[CHANNEL_SECOND_BYTES],
+			 int64_t deadline_ms)
+{
+	enum err e = sock_send(fd, first, CHANNEL_FIRST_BYTES, deadline_ms);
+
+	if (e == ERR_OK)
+		e = receive(fd, second, 1, deadline_ms);
+	if (e != ERR_OK)
+		return e;
+	e = receive(fd, second + 1, CHANNEL_SECOND_BYTES - 1, deadline_ms);
+	return e == ERR_CLOSED || e == ERR_RESET ? ERR_SYNTAX : e;
+}
+
 static enum err dial_with(const struct member_key *k, enum channel_role role,
 			  int fd, struct channel *c, struct greeted *out,
 			  int64_t deadline_ms)
@@ -44,12 +60,12 @@ static enum err dial_with(const struct member_key *k, enum channel_role role,
 	crypto_random(secret, sizeof secret); /* fresh for each greeting */
 	channel_dial(&x, k, role, secret, first);
 	crypto_wipe(secret, sizeof secret);
-	e = sock_send(fd, first, sizeof first, deadline_ms);
-	if (e == ERR_OK)
-		e = receive(fd, second, sizeof second, deadline_ms);
+	e = exchange(fd, first, second, deadline_ms);
 	if (e == ERR_OK && channel_dialed(&x, k, second, c) != ERR_OK)
 		e = ERR_SYNTAX;
 	noise_wipe(&x);
+	if (e == ERR_SYNTAX && role == CHANNEL_TO_SEED)
+		return ERR_NO_SEED;
 	/* Who has not got it, or is no member at all, closes without a word. */
 	if (e == ERR_SYNTAX || e == ERR_CLOSED || e == ERR_RESET)
 		e = not_ours(out, "no answer to key %s");
@@ -71,10 +87,8 @@ void greeting_prepare(const struct member_key *k,
 static enum err dial_prepared(const uint8_t *first, int fd, int64_t deadline_ms)
 {
 	uint8_t second[CHANNEL_SECOND_BYTES];
-	enum err e = sock_send(fd, first, CHANNEL_FIRST_BYTES, deadline_ms);
+	enum err e = exchange(fd, first, second, deadline_ms);
 
-	if (e == ERR_OK)
-		e = receive(fd, second, sizeof second, deadline_ms);
 	return e == ERR_CLOSED || e == ERR_RESET ? ERR_KEY : e;
 }
 

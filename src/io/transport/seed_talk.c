@@ -2,51 +2,109 @@
  * Moved from member/seed_talk.c. */
 #include "io/transport/seed_talk.h"
 
+#include "io/net/family.h"
 #include "io/net/seed_names.h"
 #include "io/net/sock.h"
 #include "io/os/clock.h"
 #include "io/transport/distance.h"
 #include "io/transport/talk.h"
 
+#include <sys/param.h>
+
 #define GREETING_MS 3000
 #define DEAD_MS 2000   /* without a connection; then the distance is forgotten */
 #define UNASKED_MS 500 /* more than a refusal took; see closes_unasked */
 
-static enum err ask(const struct config_seed *seed, const struct asker *as,
-		    const struct message *m, enum message_type want,
-		    struct waker *w, int64_t timeout_ms, struct message *reply,
-		    struct addr *who)
+/* One question, and what its latest attempt has found. */
+struct attempt {
+	const struct config_seed *seed;
+	const struct asker *as;
+	const struct message *request;
+	enum message_type want;
+	struct waker *waker;
+	int64_t timeout_ms;
+	struct message *reply;
+	struct addr who;
+	struct addr other; /* none, or an address of the family to use instead */
+};
+
+/* Connects to x->who. If that fails or is slow, but the name's other family
+ * works, this fails and sets x->other. tests: whether to find that out. */
+static enum err connect_to(struct attempt *x, struct talk *t, bool tests,
+			   bool alone, int64_t deadline_ms)
 {
+	int64_t lead_ms = clock_ms() + FAMILY_LEAD_MS + distance_ms(1);
+	enum err e = talk_connect(t, x->as->from, &x->who, x->waker,
+				  tests ? MIN(lead_ms, deadline_ms) : deadline_ms);
+
+	if (!tests || e == ERR_OK || e == ERR_STOPPED ||
+	    (e != ERR_TIMEOUT && !alone))
+		return e;
+	x->other = family_test(x->seed->host, &x->who,
+			       e == ERR_TIMEOUT ? t->fd : -1, x->waker,
+			       deadline_ms);
+	return e == ERR_TIMEOUT && addr_is_none(&x->other)
+		       ? talk_await_connect(t, deadline_ms)
+		       : e;
+}
+
+static enum err ask_addresses(struct attempt *x)
+{
+	const struct asker *as = x->as;
+	bool switched = !addr_is_none(&x->other);
 	struct addr addrs[SOCK_RESOLVE_MAX];
 	size_t n = 0, count;
-	enum err e = seed_names_look_up(seed, as->from, w, addrs, &n, &count);
+	enum err e = seed_names_look_up(x->seed, switched ? &x->other : as->from,
+					x->waker, addrs, &n, &count);
 	/* A slow look-up is no fault of the seed. */
-	int64_t deadline = clock_ms() + timeout_ms;
+	int64_t deadline = clock_ms() + x->timeout_ms;
 
 	if (as->count != NULL)
 		*as->count = count;
-	if (e != ERR_OK)
-		return e;
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; count > 0 && i < n; i++) {
 		int64_t now_ms = clock_ms();
 		/* A silent address must not use up the time of later ones. */
 		int64_t share_ms = (deadline - now_ms) / (int64_t)(n - i);
 		struct talk own, *t = as->keep != NULL ? as->keep : &own;
 
-		*who = addrs[i];
-		e = talk_connect(t, as->from, who, w, now_ms + share_ms);
+		x->who = addrs[i];
+		e = connect_to(x, t, i == 0 && !switched, n == 1,
+			       now_ms + share_ms);
 		if (e == ERR_OK || (e != ERR_STOPPED && share_ms >= DEAD_MS))
-			distance_note_seed(seed, t->far_ms / TALK_ROUNDS);
+			distance_note_seed(x->seed, t->far_ms / TALK_ROUNDS);
 		if (e == ERR_OK)
 			e = talk_hail(t, as->greeting, 0, now_ms + share_ms);
 		if (e == ERR_OK)
-			e = talk_ask(t, m, want, reply, deadline);
+			e = talk_ask(t, x->request, x->want, x->reply, deadline);
 		if (e != ERR_OK || t == &own)
 			talk_close(t);
-		if (e == ERR_OK || e == ERR_STOPPED)
+		if (e == ERR_OK || e == ERR_STOPPED ||
+		    switched == addr_is_none(&x->other))
 			break;
 	}
 	return e;
+}
+
+/* Asks in the family that works, and records the result for the name. Returns
+ * whether only a former address has failed. */
+static bool ask(struct attempt *x, enum err *e)
+{
+	x->other = (struct addr){ 0 };
+	*e = ask_addresses(x);
+	if (!addr_is_none(&x->other))
+		*e = ask_addresses(x);
+	return seed_talk_note(x->seed, &x->who, *e, !addr_is_none(&x->other));
+}
+
+/* A refused key never leads back to a former address, because an excluded seed
+ * may be there, and accept the old key. */
+bool seed_talk_note(const struct config_seed *seed, const struct addr *who,
+		    enum err e, bool switched)
+{
+	if (e == ERR_OK)
+		lookup_confirm(seed->host, who, switched);
+	return e != ERR_OK && e != ERR_STOPPED && e != ERR_KEY &&
+	       !addr_is_none(who) && lookup_blame(seed->host, who);
 }
 
 enum err seed_talk(const struct config_seed *seed, const struct asker *as,
@@ -55,16 +113,20 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 		   struct addr *who)
 {
 	static _Atomic bool any_has_answered;
+	struct attempt x = { seed, as, m, want, w, timeout_ms, .reply = reply };
 	int64_t deadline_ms = clock_ms() + timeout_ms;
-	enum err e;
+	enum err e, second;
 
-	*who = (struct addr){ 0 };
-	e = ask(seed, as, m, want, w, timeout_ms, reply, who);
+	ask(&x, &e);
+	*who = x.who;
 	/* A slow name server may be about to say where the seed has gone. */
 	if (e != ERR_OK && e != ERR_STOPPED && !addr_is_none(who) &&
 	    lookup_has_moved(seed->host, who, w, deadline_ms,
-			     &any_has_answered))
-		e = ask(seed, as, m, want, w, timeout_ms, reply, who);
+			     &any_has_answered) &&
+	    !ask(&x, &second)) {
+		e = second;
+		*who = x.who;
+	}
 	if (e == ERR_OK)
 		any_has_answered = true;
 	return e;

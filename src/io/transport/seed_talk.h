@@ -7,6 +7,9 @@
 #include "io/transport/talk.h"
 #include "wire/message.h"
 
+/* Ends a message about a refused key, because the two look the same. */
+#define OR_FILTER "; or a filter in this network closes the connection"
+
 /* As whom and from where a seed is asked. */
 struct asker {
 	const struct greeting *greeting;
@@ -23,6 +26,11 @@ enum err MUST_CHECK seed_talk(const struct config_seed *seed,
 			      enum message_type want, struct waker *w,
 			      int64_t timeout_ms, struct message *reply,
 			      struct addr *who);
+
+/* Tells the seed's name how a question to `who` has ended. Returns whether a
+ * former address has failed. switched: see lookup_confirm. */
+bool seed_talk_note(const struct config_seed *seed, const struct addr *who,
+		    enum err e, bool switched);
 
 /* Only greets the seed, at each address of its name until one accepts. Returns
  * ERR_OK then, ERR_KEY if one has refused, and otherwise ERR_UNREACHED. */

@@ -228,14 +228,18 @@ static const char *cure_of(enum err e, bool keyed)
 	case ERR_CLOSED:
 	case ERR_RESET:
 		return keyed ? "it has another key, or none: use the same "
-			       "[security] key_file on all hosts"
-			     : "it may require a key: set [security] key_file";
+			       "[security] key_file on all hosts" OR_FILTER
+			     : "it may require a key: set [security] "
+			       "key_file" OR_FILTER;
+	case ERR_NO_SEED:
+		return "log in to this network, or correct its entry in [seeds]";
 	case ERR_NETWORK:
 		return "correct its entry in [seeds], or [peer] network";
 	case ERR_VERSION:
 	case ERR_SYNTAX:
 	case ERR_RANGE:
-		return "it is not a seed, or its version is incompatible";
+		return "it is not a seed, or its version is incompatible; this "
+		       "network may need a login";
 	default:
 		return NULL;
 	}

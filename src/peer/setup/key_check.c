@@ -125,10 +125,12 @@ bool key_check(struct plan *p)
 		f.own = vote(p, &p->before, own, SLOW_CONNECT_MS);
 	verdict = key_judge(&f);
 	if (verdict == KEY_OUTDATED)
-		buf_str(&p->why, "the join file is outdated: the network no "
-				 "longer accepts its key; the current one is "
-				 "/etc/seedpeer/join on the machine that ran "
-				 "init (after a rotation by hand, repeat init)");
+		buf_fmt(&p->why,
+			"the join file is outdated: the network no longer "
+			"accepts its key; the current one is /etc/seedpeer/join "
+			"on the machine that ran init (after a rotation by "
+			"hand, repeat init)%s",
+			f.revoked ? "" : OR_FILTER);
 	else if (verdict == KEY_DIFFERS)
 		buf_fmt(&p->why,
 			"%s: holds a different key; use a current join file "
@@ -137,7 +139,8 @@ bool key_check(struct plan *p)
 			p->key_path);
 	else if (f.file.refused > 0)
 		buf_str(&p->warnings, "Warning: some seeds refuse this key; "
-				      "the join file may be outdated.\n");
+				      "the join file may be outdated" OR_FILTER
+				      ".\n");
 	p->replaces_key = verdict == KEY_REPLACES;
 	if (p->replaces_key)
 		p->keys = p->join_keys;

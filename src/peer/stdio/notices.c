@@ -1,6 +1,7 @@
 #include "peer/stdio/notices.h"
 
 #include "io/os/clock.h"
+#include "io/transport/seed_talk.h"
 #include "engine/member/report.h"
 
 #include <fcntl.h>
@@ -66,9 +67,10 @@ static const char *remedy(enum join_verdict v, const struct config *c)
 		       "[seeds]";
 	if (v == JOIN_HUNG_UP)
 		return "if it has a key, restart with that as [security] "
-		       "key_file";
+		       "key_file" OR_FILTER;
 	if (v == JOIN_OTHER_KEY)
-		return "restart both with the same key as [security] key_file";
+		return "restart both with the same key as [security] "
+		       "key_file" OR_FILTER;
 	if (v == JOIN_OTHER_NETWORK)
 		return "restart with the seed's value of [peer] network";
 	if (*c->peer.advertise != '\0')
