@@ -89,6 +89,9 @@ static enum err dial_prepared(const uint8_t *first, int fd, int64_t deadline_ms)
 	uint8_t second[CHANNEL_SECOND_BYTES];
 	enum err e = exchange(fd, first, second, deadline_ms);
 
+	/* The answer cannot be checked, but a page is longer than a seed's. */
+	if (e == ERR_OK && receive(fd, second, 1, 0) == ERR_OK)
+		return ERR_NO_SEED;
 	return e == ERR_CLOSED || e == ERR_RESET ? ERR_KEY : e;
 }
 

@@ -137,6 +137,40 @@ FIXTURE_TEST(nor_does_who_means_another_kind)
 	assert_non_null(strstr(f->far.why, "wrong role (seed or peer)"));
 }
 
+/* Returns how a greeting ends that gets so many bytes of a page. */
+static enum err dial_page(const struct greeting *g, size_t bytes)
+{
+	static const char page[2 * CHANNEL_SECOND_BYTES] = "HTTP/1.1 302 Found";
+	struct greeted greeted;
+	struct channel channel;
+	enum err e;
+	int fd[2];
+
+	tcp_pair(ADDR_V4, fd);
+	assert_ok(sock_send(fd[1], page, bytes, SOON));
+	assert_int_equal(shutdown(fd[1], SHUT_WR), 0);
+	e = greeting_dial(g, 0, fd[0], &channel, &greeted, SOON);
+	close_pair(fd);
+	return e;
+}
+
+FIXTURE_TEST(a_page_is_neither_a_seed_nor_its_refusal)
+{
+	static const uint8_t first[CHANNEL_FIRST_BYTES];
+	const struct greeting prepared = { .prepared = first };
+	const struct greeting to_seed = { f->keys, .role = CHANNEL_TO_SEED };
+	const size_t whole = CHANNEL_SECOND_BYTES;
+
+	assert_int_equal(dial_page(&to_seed, 0), ERR_KEY);
+	assert_int_equal(dial_page(&to_seed, 1), ERR_NO_SEED);
+	assert_int_equal(dial_page(&to_seed, whole + 1), ERR_NO_SEED);
+	assert_int_equal(dial_page(&f->dialer, whole + 1), ERR_KEY);
+	assert_int_equal(dial_page(&prepared, 0), ERR_KEY);
+	assert_int_equal(dial_page(&prepared, 1), ERR_SYNTAX);
+	assert_ok(dial_page(&prepared, whole));
+	assert_int_equal(dial_page(&prepared, whole + 1), ERR_NO_SEED);
+}
+
 FIXTURE_TEST(who_says_less_than_a_hello_is_waited_for_and_let_go)
 {
 	struct message m;
