@@ -22,6 +22,7 @@ struct name {
 	 * use comes first. */
 	struct addresses proven;
 	int64_t fallback_ms; /* until then, `proven` serves instead of `last` */
+	size_t misses;       /* at `proven`, since it began to serve */
 	enum err error; /* of the last look-up that has ended */
 	enum err told;  /* by lookup_news, since the last success */
 	bool running;   /* a thread uses this entry */
@@ -201,7 +202,7 @@ void lookup_confirm(const char *host, const struct addr *who, bool switched)
 	remembered_write(remembered_proven(host).s, &a, true);
 }
 
-bool lookup_blame(const char *host, const struct addr *who)
+bool lookup_blame(const char *host, const struct addr *who, size_t seeds)
 {
 	bool former = false;
 	struct name *x;
@@ -210,7 +211,11 @@ bool lookup_blame(const char *host, const struct addr *who)
 	x = is_numeric(host) ? NULL : find(host);
 	if (x != NULL && is_unproven(x)) {
 		former = !addresses_have(&x->last, who);
-		x->fallback_ms = former ? 0 : clock_ms() + FALLBACK_MS;
+		x->misses = former ? x->misses + 1 : 0;
+		if (!former)
+			x->fallback_ms = clock_ms() + FALLBACK_MS;
+		else if (x->misses >= MIN(seeds, x->proven.n))
+			x->fallback_ms = 0;
 	}
 	mutex_unlock(&mu);
 	return former;

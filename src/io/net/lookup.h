@@ -54,9 +54,10 @@ bool lookup_has_moved(const char *host, const struct addr *from,
  * addresses. switched: its usual family has failed, so keep this one. */
 void lookup_confirm(const char *host, const struct addr *who, bool switched);
 /* Records that none answers there. If the name server's addresses are new, the
- * former ones then serve for a minute, or until they fail too; meanwhile the
- * error is ERR_MISLED. Returns whether `who` is such a former address. */
-bool lookup_blame(const char *host, const struct addr *who);
+ * former ones then serve for a minute, or until they have failed once for each
+ * of the name's `seeds`; meanwhile the error is ERR_MISLED. Returns whether
+ * `who` is such a former address. */
+bool lookup_blame(const char *host, const struct addr *who, size_t seeds);
 /* Returns the family in which to ask a name's seeds, or ADDR_NONE. */
 int lookup_family(const char *host);
 /* Reads the remembered addresses now, as before giving up privileges. */

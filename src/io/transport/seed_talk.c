@@ -61,7 +61,9 @@ static enum err ask_addresses(struct attempt *x)
 
 	if (as->count != NULL)
 		*as->count = count;
-	for (size_t i = 0; count > 0 && i < n; i++) {
+	if (e != ERR_OK)
+		return e;
+	for (size_t i = 0; i < n; i++) {
 		int64_t now_ms = clock_ms();
 		/* A silent address must not use up the time of later ones. */
 		int64_t share_ms = (deadline - now_ms) / (int64_t)(n - i);
@@ -104,7 +106,7 @@ bool seed_talk_note(const struct config_seed *seed, const struct addr *who,
 	if (e == ERR_OK)
 		lookup_confirm(seed->host, who, switched);
 	return e != ERR_OK && e != ERR_STOPPED && e != ERR_KEY &&
-	       !addr_is_none(who) && lookup_blame(seed->host, who);
+	       !addr_is_none(who) && lookup_blame(seed->host, who, seed->of);
 }
 
 enum err seed_talk(const struct config_seed *seed, const struct asker *as,

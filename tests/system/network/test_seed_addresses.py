@@ -137,6 +137,20 @@ def test_a_wrong_answer_does_not_erase_the_address(site, wrong, one_name):
     assert f"{name}: no seed answers at its new address" in site.shop.run("doctor").stdout.decode()
 
 
+def test_one_stopped_seed_does_not_hide_the_others_behind_a_wrong_answer(site):
+    right = [site.network.address(i) for i in SEEDS]
+    site.resolve(zip(right, SEEDS))
+    site.use_entries("seeds.test")
+    site.start()
+    wait_until(lambda: len(site.tunnels()) == 3)
+    site.shop.down()
+    assert site.servers[0].seed.ends() == 0
+    site.resolve([(ROUTER, 0)])
+    site.start()
+    wait_until(lambda: site.tunnels() == set(right[1:]), 40)
+    wait_until(site.shop_answers)
+
+
 def test_a_new_address_replaces_the_old_once_a_seed_authenticates_there(site):
     old, new = site.network.address(1), site.network.address(2)
     site.use_entries("host-0.test")

@@ -140,7 +140,7 @@ static int open_seeds(void **state)
 					    .port = 1 };
 	f->member.config = c;
 	*state = f;
-	return seeds_start(&f->seeds, &f->member, on_answer, NULL) == ERR_OK
+	return seeds_start(&f->seeds, &f->member, on_answer, NULL, NULL) == ERR_OK
 		       ? 0
 		       : -1;
 }

@@ -3,6 +3,7 @@
 #include "sockets.h"
 
 #include "io/os/files.h"
+#include "io/transport/seed_talk.h"
 
 #include <fcntl.h>
 #include <ftw.h>
@@ -310,4 +311,75 @@ TEST(only_a_wait_without_an_answer_is_deducted)
 	lookup_seeds(&c, INT64_MAX);
 	assert_true(lookup_delay_ms() >= LOOKUP_QUICK_MS);
 	assert_int_equal(find_as("k", "1"), 1);
+}
+
+/* Reports how a question to 127.0.0.N has ended. */
+static bool note(const struct config_seed *seed, uint8_t n, enum err e)
+{
+	const struct addr who = { { 127, 0, 0, n }, .family = ADDR_V4 };
+
+	return seed_talk_note(seed, &who, e, false);
+}
+
+TEST(a_new_address_that_fails_gives_way_until_the_proven_one_fails)
+{
+	const struct config_seed seed = { .host = "l" };
+
+	assert_int_equal(find_as("l", "1"), 1);
+	assert_false(note(&seed, 1, ERR_OK));
+	assert_int_equal(find_as("l", "2"), 2);
+	assert_int_equal(lookup_result("l"), ERR_MISLED);
+	assert_false(note(&seed, 2, ERR_KEY));
+	assert_false(note(&seed, 2, ERR_STOPPED));
+	assert_int_equal(find_as("l", "2"), 2);
+	assert_false(note(&seed, 2, ERR_NO_SEED));
+	assert_int_equal(find_as("l", "2"), 1);
+	assert_int_equal(lookup_news("l"), ERR_MISLED);
+	assert_false(note(&seed, 1, ERR_OK));
+	assert_int_equal(find_as("l", "2"), 1);
+	assert_ok(lookup_news("l"));
+	assert_file("l@seed", HEAD "127.0.0.1\n");
+	assert_true(note(&seed, 1, ERR_TIMEOUT));
+	assert_int_equal(find_as("l", "2"), 2);
+	assert_false(note(&seed, 2, ERR_OK));
+	assert_ok(lookup_result("l"));
+	assert_file("l@seed", HEAD "127.0.0.2\n");
+}
+
+TEST(one_stopped_seed_does_not_end_the_use_of_the_proven_addresses)
+{
+	const struct config_seed seed = { .host = "m", .of = 3 };
+
+	put("m@seed", HEAD "127.0.0.1\n127.0.0.2\n127.0.0.3\n");
+	for (int round = 0; round < 2; round++) {
+		assert_int_equal(find_as("m", "9"), 9);
+		assert_false(note(&seed, 9, ERR_REFUSED));
+		for (uint8_t i = 1; i <= 3; i++) {
+			assert_int_equal(find_as("m", "9"), 1);
+			assert_true(note(&seed, i, ERR_REFUSED));
+		}
+	}
+}
+
+TEST(an_answer_that_keeps_a_proven_address_is_never_doubted)
+{
+	const struct config_seed seed = { .host = "n", .of = 2 };
+
+	put("n@seed", HEAD "127.0.0.1\n127.0.0.2\n");
+	assert_int_equal(find_as("n", "32"), 3);
+	assert_false(note(&seed, 3, ERR_REFUSED));
+	assert_int_equal(find_as("n", "32"), 3);
+	assert_ok(lookup_result("n"));
+}
+
+TEST(a_restart_tries_the_new_address_again)
+{
+	put("o@seed", HEAD "127.0.0.1\n");
+	assert_int_equal(find_as("o", "2"), 2);
+	assert_false(note(&(struct config_seed){ .host = "o" }, 2, ERR_REFUSED));
+	assert_int_equal(unlink(path_of("o@seed")), 0);
+	assert_int_equal(find_as("o", "2"), 1);
+	assert_file("o@seed", HEAD "127.0.0.1\n"); /* a lost file is restored */
+	assert_true(lookup_restart("o"));
+	assert_int_equal(find_as("o", "2"), 2);
 }

@@ -2,6 +2,8 @@
 
 #include "sockets.h"
 
+#include "io/net/family.h"
+
 #include <netdb.h>
 
 /* The Makefile wraps the real functions with these. */
@@ -138,6 +140,12 @@ TEST(each_entry_of_a_name_is_one_of_its_addresses)
 	assert_string_equal(asked(&c.seeds[3], ADDR_V4, &count),
 			    err_text(ERR_NOT_FOUND));
 	assert_int_equal(count, 2);
+	lookup_confirm(c.seeds[3].host, &(struct addr){ { 127, 0, 0, 1 },
+							.family = ADDR_V4 }, false);
+	answer = "9"; /* perhaps from a filter */
+	assert_string_equal(asked(&c.seeds[3], ADDR_V4, &count),
+			    err_text(ERR_NOT_FOUND));
+	assert_int_equal(count, 0);
 	seed_names_spread(&c, &c.seeds[3], count);
 	assert_int_equal(c.seed_count, 3);
 	assert_string_equal(asked(&c.seeds[2], ADDR_V4, &count), "2");
@@ -162,4 +170,43 @@ TEST(there_are_never_more_seeds_than_there_may_be)
 	assert_int_equal(c.seed_count, CONFIG_SEEDS_MAX);
 	assert_string_equal(strchr(c.seeds[CONFIG_SEEDS_MAX - 1].name, '/'),
 			    "/2");
+}
+
+TEST(the_family_that_has_worked_is_kept_until_a_switch)
+{
+	const struct config_seed seed = { .host = "dual.example", .of = 2 };
+	const struct addr v4 = local_addr(ADDR_V4), v6 = local_addr(ADDR_V6);
+	struct addr none = { 0 }, v[SOCK_RESOLVE_MAX];
+	const struct {
+		const struct addr *who;
+		bool switched;
+		int family;
+	} rows[] = { { &v4, false, ADDR_V6 }, { &v4, true, ADDR_V4 },
+		     { &v6, false, ADDR_V4 }, { &v6, true, ADDR_V6 } };
+	size_t n, count;
+
+	answer = "61";
+	assert_ok(seed_names_look_up(&seed, &none, NULL, v, &n, &count));
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		lookup_confirm(seed.host, rows[i].who, rows[i].switched);
+		assert_ok(seed_names_look_up(&seed, &none, NULL, v, &n, &count));
+		assert_int_equal(v[0].family, rows[i].family);
+	}
+}
+
+TEST(only_the_other_family_is_the_result_of_a_test)
+{
+	struct addr bound, slow = local_addr(ADDR_V6), v[SOCK_RESOLVE_MAX], found;
+	int listener = listen_local(ADDR_V4, &bound);
+	size_t n, fds = fd_count();
+
+	answer = "621";
+	assert_ok(lookup("test.example", 1, NULL, INT32_MAX, v, &n));
+	slow.port = bound.port;
+	found = family_test("test.example", &slow, -1, NULL, SOON);
+	assert_true(addr_equal(&found, &bound));
+	found = family_test("test.example", &bound, -1, NULL, SOON);
+	assert_true(addr_is_none(&found));
+	assert_int_equal(fd_count(), fds);
+	sock_close(listener);
 }
