@@ -148,7 +148,11 @@ def test_one_stopped_seed_does_not_hide_the_others_behind_a_wrong_answer(site):
     site.resolve([(ROUTER, 0)])
     site.start()
     wait_until(lambda: site.tunnels() == set(right[1:]), 40)
-    wait_until(site.shop_answers)
+    assert site.servers[1].seed.ends() == 0
+    site.shop.process.wait_log("seed s0/2 does not relay to this peer")
+    opened = site.shop.process.synced_log().count("seed s0/2 relays to")
+    site.servers[1].start([SEED, "--log-dir", "logs", site.servers[1].name], "seed")
+    wait_until(lambda: site.shop.process.synced_log().count("seed s0/2 relays to") > opened, 40)
 
 
 def test_a_new_address_replaces_the_old_once_a_seed_authenticates_there(site):

@@ -383,3 +383,10 @@ TEST(a_restart_tries_the_new_address_again)
 	assert_true(lookup_restart("o"));
 	assert_int_equal(find_as("o", "2"), 2);
 }
+
+TEST(the_wildcard_is_not_tried_first)
+{
+	put("p", HEAD "0.0.0.0\n");
+	put("p@seed", HEAD "127.0.0.1\n");
+	assert_int_equal(find_as("p", ""), 1);
+}

@@ -140,12 +140,6 @@ TEST(each_entry_of_a_name_is_one_of_its_addresses)
 	assert_string_equal(asked(&c.seeds[3], ADDR_V4, &count),
 			    err_text(ERR_NOT_FOUND));
 	assert_int_equal(count, 2);
-	lookup_confirm(c.seeds[3].host, &(struct addr){ { 127, 0, 0, 1 },
-							.family = ADDR_V4 }, false);
-	answer = "9"; /* perhaps from a filter */
-	assert_string_equal(asked(&c.seeds[3], ADDR_V4, &count),
-			    err_text(ERR_NOT_FOUND));
-	assert_int_equal(count, 0);
 	seed_names_spread(&c, &c.seeds[3], count);
 	assert_int_equal(c.seed_count, 3);
 	assert_string_equal(asked(&c.seeds[2], ADDR_V4, &count), "2");
@@ -209,4 +203,40 @@ TEST(only_the_other_family_is_the_result_of_a_test)
 	assert_true(addr_is_none(&found));
 	assert_int_equal(fd_count(), fds);
 	sock_close(listener);
+}
+
+TEST(an_answer_in_doubt_removes_no_entry)
+{
+	const struct config_seed seed = { .host = "doubt.example", .nth = 1, .of = 2 };
+	const struct addr first = local_addr(ADDR_V4);
+	size_t count;
+
+	answer = "12";
+	assert_string_equal(asked(&seed, ADDR_V4, &count), "2");
+	lookup_confirm(seed.host, &first, false);
+	answer = "9";
+	assert_string_equal(asked(&seed, ADDR_V4, &count),
+			    err_text(ERR_NOT_FOUND));
+	assert_int_equal(count, 0);
+}
+
+TEST(a_silent_family_gets_its_lead)
+{
+	struct addr v6 = local_addr(ADDR_V6), v[SOCK_RESOLVE_MAX], found;
+	struct full_listener silent;
+	int64_t began_ms;
+	int listener;
+	size_t n;
+
+	full_listener_open(&silent);
+	v6.port = silent.addr.port;
+	assert_ok(sock_listen(&v6, &listener, &found));
+	answer = "16";
+	assert_ok(lookup("lead.example", 1, NULL, INT32_MAX, v, &n));
+	began_ms = clock_ms();
+	found = family_test("lead.example", &silent.addr, -1, NULL, SOON);
+	assert_true(addr_equal(&found, &v6));
+	assert_true(clock_ms() - began_ms >= FAMILY_LEAD_MS);
+	sock_close(listener);
+	full_listener_close(&silent);
 }
