@@ -45,7 +45,8 @@ install_base() {
 	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
 	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0,libzstd1
 	packages+=,nginx,polkitd,libpam-systemd,openssl,age,sudo,ca-certificates,jq,python3
-	[ ! -x "$WORK/base/usr/bin/python3" ] || return 0
+	packages+=,nftables,socat,tinyproxy-bin
+	[ ! -x "$WORK/base/usr/bin/tinyproxy" ] || return 0
 	. /etc/os-release
 	[ "$VERSION_CODENAME" = bookworm ] || packages=${packages/httpd12/httpd12t64}
 	scripts/debootstrap.sh "$VERSION_CODENAME" "$packages" "$WORK/base"

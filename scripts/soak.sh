@@ -16,6 +16,7 @@
 #   commands    deploy run and deploy check with 100 machines behind NAT
 #   exclusion   a kill and a power loss at each step; 100 machines; slow lines; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
+#   lines       routers that answer while their line is down; a NAT that forgets
 #   distance    the README's commands from a shop at 80, 300 and 650 ms (ROUNDS=10)
 #   years       a network that is five years old, compared with a new one
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
@@ -38,7 +39,7 @@ set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(clients journal bad-days distance years released pip asan tsan torture faults fuzzing
+PARTS=(clients journal bad-days lines distance years released pip asan tsan torture faults fuzzing
 	senders sales values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -151,6 +152,12 @@ bad-days() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the table of bad days' with_hosts \
 		processes gcc tests/soak/soak_bad_days.py -n 8
+}
+
+lines() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'bad and restrictive lines' with_hosts \
+		processes gcc tests/soak/soak_lines.py tests/soak/soak_restrictive.py -n 8
 }
 
 distance() {

@@ -17,6 +17,7 @@
 #   commands     run and check behind routers, across reboots, restarts and new keys
 #   repairs      without a login: upgrades that are cut, a hung reload, apt, a stopped seed
 #   programs     the examples till and office as services, across restarts and an outage
+#   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -36,6 +37,7 @@ umask 022
 . scripts/programs.sh
 . scripts/recipes.sh
 . scripts/repairs.sh
+. scripts/restrictive.sh
 . scripts/shops.sh
 
 # section PAGE HEADING: its text, up to the next heading.
@@ -783,7 +785,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|restrictive|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
