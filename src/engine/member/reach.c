@@ -233,8 +233,7 @@ static enum err test_names(const struct survey *s, bool own)
 /* Appends whether names resolve, which remembered addresses would hide. The
  * machine's own name is often in /etc/hosts, so it counts only without others.
  */
-static void report_lookups(const struct survey *s, int64_t end_ms,
-			   struct buf *b)
+static void report_lookups(struct survey *s, int64_t end_ms, struct buf *b)
 {
 	const struct observer *o = &s->me->observer;
 	bool own = test_names(s, false) == ERR_UNKNOWN;
@@ -243,6 +242,15 @@ static void report_lookups(const struct survey *s, int64_t end_ms,
 	while ((e = test_names(s, own)) == ERR_TIMEOUT && clock_ms() < end_ms &&
 	       !o->is_ending(o->ctx))
 		poll(NULL, 0, POOL_ASK_MS);
+	/* A seed that has moved may not have been asked yet. */
+	for (size_t i = 0; i < s->config->seed_count && e != ERR_OK &&
+			   clock_ms() < end_ms && !o->is_ending(o->ctx); i++) {
+		struct witness x = { .survey = s, .seed = &s->config->seeds[i] };
+
+		if (lookup_result(x.seed->host) == ERR_MISLED)
+			ask_witness(&x.job, NULL, false);
+		e = test_names(s, own);
+	}
 	if (e != ERR_UNKNOWN)
 		buf_fmt(b, ",\"names\":%s", e == ERR_OK ? "true" : "false");
 }

@@ -40,6 +40,7 @@ struct standing {
 	bool alone;  /* and nobody else */
 	int64_t shared_until_ms; /* see seeds_name_is_shared */
 	bool held;
+	bool routed;     /* the route chooses the next source; see source_of */
 	struct addr you; /* as it saw this peer at the last Register */
 	enum join_verdict verdict; /* of the last Register, */
 	enum err error;            /* and how that ended */
@@ -669,17 +670,29 @@ void seeds_leave(struct seeds *s, const struct identity *self)
 	seeds_withdraw(s, self);
 }
 
-/* Returns the source address of a question. After a failure the route chooses
- * it, because that may have moved to another interface, such as a modem. */
+/* Returns the source address of a question. After every other failure the route
+ * chooses it, because that may have moved to another interface, such as a
+ * modem. This lasts until the seed lists the peer. */
 static struct addr source_of(const struct seed_job *j, const struct standing *l)
 {
 	const struct member *me = j->seeds->me;
 	struct addr from = j->own;
 
-	if ((l->down || (l->asked && !l->listed)) && !addr_is_relayed(&from) &&
+	if (l->routed && !addr_is_relayed(&from) &&
 	    addr_is_wildcard(&me->bound) && config_may_relay(me->config))
 		from = (struct addr){ .family = from.family };
 	return from;
+}
+
+static void note_source(const struct seed_job *j, bool routed, enum err e)
+{
+	struct standing *l;
+
+	mutex_lock(&j->seeds->mu);
+	l = standing_locked(j->seeds, &j->seed);
+	if (l != NULL)
+		l->routed = e != ERR_OK ? !routed : routed && !l->listed;
+	mutex_unlock(&j->seeds->mu);
 }
 
 /* Returns whether a relayed peer's route has moved to a line without NAT. */
@@ -737,6 +750,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		pass_on_machines(j, &reply);
 	note_company(j, e, &reply);
 	log_answer(j, &who, e, &reply);
+	note_source(j, addr_is_wildcard(&from), e);
 	note_report(j, e, &reply);
 	if (e == ERR_OK && j->question == ASK_REGISTER &&
 	    is_leaving(j->seeds, &self)) {

@@ -202,7 +202,8 @@ void lookup_confirm(const char *host, const struct addr *who, bool switched)
 	remembered_write(remembered_proven(host).s, &a, true);
 }
 
-bool lookup_blame(const char *host, const struct addr *who, size_t seeds)
+bool lookup_blame(const char *host, const struct addr *who, enum err e,
+		  size_t seeds)
 {
 	bool former = false;
 	struct name *x;
@@ -212,9 +213,9 @@ bool lookup_blame(const char *host, const struct addr *who, size_t seeds)
 	if (x != NULL && is_unproven(x)) {
 		former = !addresses_have(&x->last, who);
 		x->misses = former ? x->misses + 1 : 0;
-		if (!former)
+		if (!former && e != ERR_KEY)
 			x->fallback_ms = clock_ms() + FALLBACK_MS;
-		else if (x->misses >= MIN(seeds, x->proven.n))
+		else if (former && x->misses >= MIN(seeds, x->proven.n))
 			x->fallback_ms = 0;
 	}
 	mutex_unlock(&mu);

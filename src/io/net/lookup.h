@@ -56,8 +56,10 @@ void lookup_confirm(const char *host, const struct addr *who, bool switched);
 /* Records that none answers there. If the name server's addresses are new, the
  * former ones then serve for a minute, or until they have failed once for each
  * of the name's `seeds`; meanwhile the error is ERR_MISLED. Returns whether
- * `who` is such a former address. */
-bool lookup_blame(const char *host, const struct addr *who, size_t seeds);
+ * `who` is such a former address. ERR_KEY never leads back to one, because an
+ * excluded seed may be there, and accept the old key. */
+bool lookup_blame(const char *host, const struct addr *who, enum err e,
+		  size_t seeds);
 /* Returns the family in which to ask a name's seeds, or ADDR_NONE. */
 int lookup_family(const char *host);
 /* Reads the remembered addresses now, as before giving up privileges. */

@@ -98,15 +98,13 @@ static bool ask(struct attempt *x, enum err *e)
 	return seed_talk_note(x->seed, &x->who, *e, !addr_is_none(&x->other));
 }
 
-/* A refused key never leads back to a former address, because an excluded seed
- * may be there, and accept the old key. */
 bool seed_talk_note(const struct config_seed *seed, const struct addr *who,
 		    enum err e, bool switched)
 {
 	if (e == ERR_OK)
 		lookup_confirm(seed->host, who, switched);
-	return e != ERR_OK && e != ERR_STOPPED && e != ERR_KEY &&
-	       !addr_is_none(who) && lookup_blame(seed->host, who, seed->of);
+	return e != ERR_OK && e != ERR_STOPPED && !addr_is_none(who) &&
+	       lookup_blame(seed->host, who, e, seed->of);
 }
 
 enum err seed_talk(const struct config_seed *seed, const struct asker *as,
@@ -172,7 +170,8 @@ enum err seed_talk_try(const struct config_seed *seed, const struct greeting *g,
 		    closes_unasked(&addrs[i], connect_ms,
 				   clock_ms() - began_ms + UNASKED_MS))
 			continue;
-		if (e == ERR_OK || e == ERR_KEY)
+		if (e == ERR_OK || e == ERR_KEY ||
+		    (e == ERR_NO_SEED && result != ERR_KEY))
 			result = e;
 	}
 	return result;

@@ -33,7 +33,8 @@ bool seed_talk_note(const struct config_seed *seed, const struct addr *who,
 		    enum err e, bool switched);
 
 /* Only greets the seed, at each address of its name until one accepts. Returns
- * ERR_OK then, ERR_KEY if one has refused, and otherwise ERR_UNREACHED. */
+ * ERR_OK then, ERR_KEY if one has refused, ERR_NO_SEED if another program
+ * answers, and otherwise ERR_UNREACHED. */
 enum err seed_talk_try(const struct config_seed *seed, const struct greeting *g,
 		       int64_t connect_ms);
 

@@ -60,6 +60,7 @@ static struct votes vote(const struct plan *p, const struct config *c,
 			ask(&q[i]);
 		v.accepted += q[i].answer == ERR_OK;
 		v.refused += q[i].answer == ERR_KEY && !is_ours(p, c, i);
+		v.strangers += q[i].answer == ERR_NO_SEED;
 		ours += q[i].answer == ERR_OK && is_ours(p, c, i);
 		overruled |= q[i].answer == ERR_KEY &&
 			     config_has_seed(&p->config, &c->seeds[i]);
@@ -141,6 +142,9 @@ bool key_check(struct plan *p)
 		buf_str(&p->warnings, "Warning: some seeds refuse this key; "
 				      "the join file may be outdated" OR_FILTER
 				      ".\n");
+	else if (f.file.strangers > 0)
+		buf_fmt(&p->warnings, "Warning: %s in the place of a seed.\n",
+			err_text(ERR_NO_SEED));
 	p->replaces_key = verdict == KEY_REPLACES;
 	if (p->replaces_key)
 		p->keys = p->join_keys;

@@ -6,7 +6,7 @@
 
 struct key_facts {
 	struct votes {
-		size_t accepted, refused;
+		size_t accepted, refused, strangers;
 	} file, own;   /* on each key, by the seeds that are listed with it */
 	bool foreign;  /* the key file exists, and lacks the join file's key */
 	bool revoked;  /* this machine's notice has replaced the file's key */

@@ -60,7 +60,7 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     (edge.directory / "config.ini").chmod(0o644)
     for machine in alpha, edge:
         machine.up()
-    wait_until(lambda: len(list(edge.state.glob("addresses-*"))) == 3)
+    wait_until(lambda: len(list(edge.state.glob("addresses-*.test"))) == 3)
     wait_until(lambda: list(alpha.directory.glob("seed/addresses-host-0.test")))
     edge.down()
     shutil.rmtree(edge.directory / "run")
@@ -94,7 +94,7 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     sender.kill()
     (edge.directory / "run").mkdir(0o755, exist_ok=True)
     edge.up()
-    wait_until(lambda: len(list(edge.directory.glob("run/addresses-*"))) == 3, 20)
+    wait_until(lambda: len(list(edge.directory.glob("run/addresses-*.test"))) == 3, 20)
     done = edge.run("doctor", "--set", "peer.state_dir=")
     assert re.search(rb"note .*slow or silent; using its remembered address", done.stdout)
 
@@ -204,4 +204,4 @@ def test_root_writes_no_addresses_through_another_users_link(net, network, dns):
     shutil.chown(theirs, "nobody")
     for folder, count in (theirs / "link", 0), (own, 3):
         edge.run("list", f"--set=peer.state_dir={folder}")
-        assert len(list(own.glob("addresses-*"))) == count
+        assert len(list(own.glob("addresses-*.test"))) == count

@@ -190,3 +190,31 @@ def test_a_refused_key_does_not_lead_back_to_the_former_address(site):
     site.resolve([(site.network.address(2), 0)])
     wait_until(lambda: b"no key in common" in site.shop.run("doctor").stdout)
     assert site.shop.run("list").returncode != 0
+
+
+def test_reach_tries_a_moved_name_before_it_calls_it_wrong(site):
+    site.use_entries(site.network.address(0), "host-1.test")
+    site.resolve([(site.network.address(1), 1)])
+    site.start()
+    wait_until(lambda: site.proven("host-1.test"))
+    wait_until(site.shop_answers)
+    site.resolve([(site.network.address(2), 1)])
+    assert site.shop.ask("--to", str(site.shop.port), "reach")[0]["names"] is True
+
+
+def test_a_host_returns_to_its_own_address_if_the_routes_source_fails(site):
+    """The route to the second seed prefers a source address that leads nowhere."""
+    def is_listed():
+        return f"{site.network.address(SHOP)}:" in site.shop.run("list").stdout.decode()
+    second = site.servers[1]
+    site.resolve([])
+    site.shop.configure({"store.use_relay": "auto"})
+    site.use_entries(site.network.address(0), site.network.address(1))
+    run([*site.network.prefix(SHOP), "ip", "-batch", "-"], "address add 10.78.0.1 dev wire\n"
+        f"route add {site.network.address(1)} via {ROUTER} src 10.78.0.1")
+    assert second.seed.ends() == 0
+    site.start()
+    wait_until(is_listed)
+    site.shop.process.wait_log("s1 does not answer")
+    second.start_seed()
+    wait_until(lambda: site.shop.address() in second.seed.synced_log(), 60)

@@ -341,6 +341,9 @@ TEST(a_new_address_that_fails_gives_way_until_the_proven_one_fails)
 	assert_file("l@seed", HEAD "127.0.0.1\n");
 	assert_true(note(&seed, 1, ERR_TIMEOUT));
 	assert_int_equal(find_as("l", "2"), 2);
+	assert_false(note(&seed, 2, ERR_REFUSED));
+	assert_true(note(&seed, 1, ERR_KEY));
+	assert_int_equal(find_as("l", "2"), 2);
 	assert_false(note(&seed, 2, ERR_OK));
 	assert_ok(lookup_result("l"));
 	assert_file("l@seed", HEAD "127.0.0.2\n");
