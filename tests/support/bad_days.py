@@ -25,6 +25,7 @@ import time
 import bad_days_fleet
 import pytest
 import years
+from answering_router import AnsweringRouter
 from bad_days_fleet import warnings
 from deploy_operator import finish
 from hosts import ROUTER
@@ -441,6 +442,58 @@ class SilentNameServer(Day, name="silent_name_server"):
         for asker in self.turns:
             with within(5):  # a look-up may take 6 s if no address is remembered
                 self.ask_all(asker, "ok", "--query", "ping")
+
+
+class RouterAnswers(BehindRouter, name="answering_router"):
+    """Edge's line fails, and its router answers in the place of the seeds. When the line is back,
+    the router still resolves every name to itself, unless edge has never had a true answer."""
+
+    portal_seconds = 5
+    reopen_at = None
+
+    def __init__(self, net, network, released, cleanup):
+        self.router = AnsweringRouter(network, network.n - 1, net.directory)
+        cleanup.callback(self.router.close)
+        self.sales = []
+        super().__init__(net, network, released, cleanup)
+
+    def prepare(self):
+        super().prepare()
+        self.was_online = self.edge.is_up()
+        if self.was_online:
+            self.disturbed |= {self.edge.address(), self.edge.status()["address"]}
+
+    def spoil(self):
+        """A machine that is off boots behind the login page."""
+        self.budget += START_BYTES
+        if self.edge.is_up():
+            self.router.fail("reject")
+            self.wait(lambda: self.edge.status()["neighbors"] == 0, "edge has lost its links")
+            self.sell()
+        self.router.fail("login_page")
+        self.router.resolve_to_itself()
+        self.reopen_at = time.monotonic() + self.portal_seconds
+        if self.edge.is_up():
+            self.sell()
+            self.wait(lambda: not self.reopen_at and self.edge.status()["neighbors"] == LINKS
+                      and is_listed(self), "edge is back")
+
+    def sell(self):
+        self.sales.append(self.payload(100, MESSAGE_COPIES))
+        done = self.edge.run("send", "--topic=sales", self.sales[-1])
+        assert done.returncode == 0 and b"queued" in done.stderr, done.stderr
+
+    def meanwhile(self):
+        if self.reopen_at and time.monotonic() > self.reopen_at:
+            self.reopen_at = None
+            self.router.recover()
+            if self.was_online:
+                self.router.resolve_to_itself()
+
+    def finish(self):
+        super().finish()
+        self.everywhere(lambda m: m is self.edge or all(
+            m.file("messages").count(sale) == 1 for sale in self.sales), "has each sale once")
 
 
 class LastRelease(Day, name="last_release"):

@@ -13,12 +13,14 @@ import ctypes
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 from pathlib import Path
 
 CLONE_NEWNET = 0x40000000
 ROUTER = "10.77.0.254"
+GATEWAY = "192.168.1.254"  # a masquerading router, as the hosts behind it see it
 CLOUD = "10.88.0.0/24"
 # Most machines use CUBIC, which fills the queue of a slow link where BBR does not. Routes select
 # it, because a namespace may be forbidden to change its default.
@@ -100,11 +102,21 @@ class Hosts:
         """What a command starts with that is to run on host i; its pid stays the same."""
         return ["nsenter", f"--net=/proc/{self.held[i].pid}/ns/net", "--", *self.wrapper]
 
+    def listen(self, i, port):
+        """Returns a socket of ours that listens on host i."""
+        with open("/proc/thread-self/ns/net") as here, \
+                open(f"/proc/{self.held[i].pid}/ns/net") as there:
+            _checked(LIBC.setns(there.fileno(), CLONE_NEWNET))
+            try:
+                return socket.create_server(("", port))
+            finally:
+                _checked(LIBC.setns(here.fileno(), CLONE_NEWNET))
+
     # --- hosts as masquerading routers
 
     def _make_router(self, i):
-        run([*self.prefix(i), "sh", "-e"], """echo 1 >/proc/sys/net/ipv4/ip_forward
-            ip link add lan up type bridge; ip address add 192.168.1.254/24 dev lan""")
+        run([*self.prefix(i), "sh", "-e"], f"""echo 1 >/proc/sys/net/ipv4/ip_forward
+            ip link add lan up type bridge; ip address add {GATEWAY}/24 dev lan""")
         rules = """table ip router {
             chain out { type nat hook postrouting priority 100; oifname wire masquerade; }
             chain ports { type nat hook prerouting priority -100; }
@@ -126,13 +138,34 @@ class Hosts:
             f"link add lan{number} up master lan type veth peer name wire netns {held.pid}")
         run([*self.prefix(-1), "ip", "-batch", "-"], "\n".join([
             "link set lo up", f"address add 192.168.1.{number}/24 dev wire", "link set wire up",
-            f"route add default via 192.168.1.254 {CUBIC}"]))
+            f"route add default via {GATEWAY} {CUBIC}"]))
         return self.prefix(-1)
 
     def forward_port(self, i, port):
         """Forwards this port of router i to the first host behind it."""
         run([*self.prefix(i), "nft", "-f", "-"],
             f"add rule ip router ports iifname wire tcp dport {port} dnat to 192.168.1.1\n")
+
+    def add_modem(self, i, carrier):
+        """Gives host i an idle second line through host `carrier`, which becomes a router that
+        translates only the address that it gave out."""
+        self._make_router(carrier)
+        run([*self.prefix(carrier), "ip", "-batch", "-"],
+            f"link add tower up master lan type veth peer name modem netns {self.held[i].pid}")
+        run([*self.prefix(carrier), "nft", "-f", "-"],
+            "add rule ip router ports iifname lan ip saddr != 192.168.1.100 drop\n")
+        run([*self.prefix(i), "ip", "-batch", "-"],
+            "address add 192.168.1.100/24 dev modem\nlink set modem up")
+
+    def use_modem(self, i, wanted):
+        """Lets the fixed line of host i fail or return, and moves its default route. The line
+        fails beyond the wall socket, so the host keeps its address."""
+        if wanted:
+            self.cut([i])
+        else:
+            self.heal()
+        run([*self.prefix(i), "ip", "-batch", "-"],
+            f"route replace default via {GATEWAY if wanted else ROUTER} {CUBIC}")
 
     # --- hosts behind 1:1 NAT
 

@@ -23,6 +23,7 @@ CELLS = [
     ("absence", "changed_address"),
     ("price_check", "long_round_trip_300"),
     ("confirm", "silent_name_server"),
+    ("query", "answering_router"),
     ("new_machine", "five_years_old"),
     ("new_machine", "last_release"),
 ]
