@@ -32,6 +32,7 @@ TEST(each_answer_has_its_verdict)
 		{ lan, lan, ERR_OK, true, true, JOIN_LISTED },
 		{ lan, lan, ERR_OK, false, false, JOIN_UNREACHABLE },
 		{ lan, lan, ERR_OK, false, true, JOIN_PENDING },
+		{ "[febf:1::]:1", lan, ERR_OK, false, false, JOIN_PENDING },
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
