@@ -41,7 +41,7 @@ struct standing {
 	int64_t shared_until_ms; /* see seeds_name_is_shared */
 	bool held;
 	bool routed;     /* the route chooses the next source; see source_of */
-	struct addr you; /* as it saw this peer at the last Register */
+	struct addr you; /* as it last saw this peer while that was relayed */
 	enum join_verdict verdict; /* of the last Register, */
 	enum err error;            /* and how that ended */
 	enum company company;
@@ -256,7 +256,6 @@ static bool note_answer(struct seeds *s, const struct config_seed *seed,
 		s->seen_as = list->you;
 	if (l != NULL && list != NULL) {
 		l->asked = true;
-		l->you = list->you;
 		l->listed = list->reachable;
 		l->alone = list->count <= 1;
 		l->shared_until_ms =
@@ -684,7 +683,8 @@ static struct addr source_of(const struct seed_job *j, const struct standing *l)
 	return from;
 }
 
-static void note_source(const struct seed_job *j, bool routed, enum err e)
+static void note_source(const struct seed_job *j, bool routed, enum err e,
+			const struct message *reply)
 {
 	struct standing *l;
 
@@ -692,6 +692,9 @@ static void note_source(const struct seed_job *j, bool routed, enum err e)
 	l = standing_locked(j->seeds, &j->seed);
 	if (l != NULL)
 		l->routed = e != ERR_OK ? !routed : routed && !l->listed;
+	if (l != NULL && e == ERR_OK && j->question == ASK_REGISTER)
+		l->you = addr_is_relayed(&j->own) ? reply->peer_list.you
+						  : (struct addr){ 0 };
 	mutex_unlock(&j->seeds->mu);
 }
 
@@ -701,7 +704,7 @@ static bool has_returned(const struct seed_job *j, const struct standing *l,
 {
 	struct addr source;
 
-	return addr_is_relayed(&j->own) && l->asked &&
+	return addr_is_relayed(&j->own) && !addr_is_none(&l->you) &&
 	       !addr_same_host(you, &l->you) &&
 	       sock_local_toward(who, &source) == ERR_OK &&
 	       addr_same_host(you, &source);
@@ -750,7 +753,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		pass_on_machines(j, &reply);
 	note_company(j, e, &reply);
 	log_answer(j, &who, e, &reply);
-	note_source(j, addr_is_wildcard(&from), e);
+	note_source(j, addr_is_wildcard(&from), e, &reply);
 	note_report(j, e, &reply);
 	if (e == ERR_OK && j->question == ASK_REGISTER &&
 	    is_leaving(j->seeds, &self)) {
