@@ -181,6 +181,7 @@ def test_a_login_page_is_not_taken_for_another_key(net, terminal):
         router.fail("login_page")
         status, said = set_up(till, "second", "join", file)
         assert status == 0 and "outdated" not in said, said
+        assert "Warning: a login page or another program answers in the place of a seed" in said
         for finding in diagnose_seeds(till):
             assert "key" not in finding
         screen = at_prompt(terminal, till)

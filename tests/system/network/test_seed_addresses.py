@@ -217,4 +217,5 @@ def test_a_host_returns_to_its_own_address_if_the_routes_source_fails(site):
     wait_until(is_listed)
     site.shop.process.wait_log("s1 does not answer")
     second.start_seed()
-    wait_until(lambda: site.shop.address() in second.seed.synced_log(), 60)
+    # The seed also recovers the entry from the first seed, so being listed proves nothing.
+    wait_until(lambda: f"Register {site.network.address(SHOP)}:" in second.seed.synced_log(), 60)
