@@ -123,7 +123,7 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 	if (e != ERR_OK && e != ERR_STOPPED && !addr_is_none(who) &&
 	    lookup_has_moved(seed->host, who, w, deadline_ms,
 			     &any_has_answered) &&
-	    !ask(&x, &second)) {
+	    (!ask(&x, &second) || second == ERR_KEY)) {
 		e = second;
 		*who = x.who;
 	}
