@@ -98,6 +98,8 @@ def test_every_metric_has_a_type_and_those_in_the_manual_exist(net):
     net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
     daemons = [net.seed(0), net.peer(settings={"peer.state_dir": "state"}), net.peer()]
     net.wait_connected(daemons[1:])
+    net.run(PEER, "send", input=(b"x" * 60_000 + b"\n") * 50, check=True)
+    wait_until(lambda: "seedpeer_store_window_seconds" in get(daemons[1], "/metrics")[2])
     names = {name for daemon in daemons for name, _ in metrics(get(daemon, "/metrics")[2])}
     assert {"seedpeer_hooks_failed", "seedpeer_links", "seedpeer_values"} <= names
     alerts = (Path(__file__).parents[3] / "docs" / "monitoring.md").read_text()

@@ -420,6 +420,8 @@ def test_the_examples_of_monitoring_work_and_the_alerts_have_their_metrics(net, 
     assert "<html" in machines.get("/")
     alerts = set(re.findall(r"seedpeer_(?!deploy)\w+", (ROOT / "docs/monitoring.md").read_text()))
     assert len(alerts) >= 9
+    net.run(daemons.PEER, "-c", net.config, "send", input=(b"x" * 60_000 + b"\n") * 50,
+            check=True)  # enough for an estimate of the store's window
     wait_until(lambda: alerts <= set(re.findall(r"^\w+", machines.get("/metrics"), re.M)), 20)
 
 
