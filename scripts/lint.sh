@@ -198,6 +198,11 @@ check_examples() {
 		--cache-dir=/dev/null -c "$program" | sed "s|^<string>|$1|"
 }
 
+start_mypy() {
+	[ $# = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
+		--follow-imports=skip --cache-dir=/dev/null "$@"
+}
+
 # start_clang_tidy [FLAG...]: checks the files that stdin lists.
 start_clang_tidy() {
 	local flags c file of_unit
@@ -213,17 +218,19 @@ start_clang_tidy() {
 }
 
 start_all() {
-	local shell python javascript source file
+	local shell python javascript source retired file
 	mapfile -t shell < <(sed -n 's/^shell //p' "$work/files")
 	mapfile -t python < <(sed -n 's/^python //p' "$work/files")
 	mapfile -t javascript < <(sed -n 's/^javascript //p' "$work/files")
-	mapfile -t source < <(sed -n 's/^python //p' "$work/files" | grep -v ^tests/)
+	mapfile -t source < <(sed -n 's/^python //p' "$work/files" | grep -v '^tests/\|/retired/')
+	mapfile -t retired < <(sed -n 's/^python //p' "$work/files" | grep /retired/)
 	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$NODES \
 		< <(grep -vxFf "$work/shallow" "$work/c_files")
 	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$SHALLOW_NODES \
 		< <(grep -xFf "$work/shallow" "$work/c_files")
-	[ ${#source[@]} = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
-		--follow-imports=skip --cache-dir=/dev/null "${source[@]}"
+	start_mypy "${source[@]}"
+	# Apart, because their successors have the same names.
+	[ ${#retired[@]} = 0 ] || start_mypy "${retired[@]}" src/library/seedpeer.py
 	while read -r file; do
 		start check_examples "$file"
 	done < <(sed -n 's/^markdown //p' "$work/files")
