@@ -207,6 +207,11 @@ struct node_stats node_stats(const struct node *n)
 	return (struct node_stats){ 0 };
 }
 
+int64_t node_window_ms(const struct node *n, int64_t now_ms)
+{
+	return -1;
+}
+
 void node_view(struct node *n, int64_t now_ms, const struct msg_look *m,
 	       struct addr peers[LINK_SLOTS], struct msg_view *out)
 {
