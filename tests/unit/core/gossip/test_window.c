@@ -33,6 +33,7 @@ TEST(it_is_unknown_at_first_and_then_extrapolated)
 	assert_int_equal(window(f), -1);
 	arrive(f, 31, 40, 1000);
 	assert_in_range(window(f), 480000, 501000);
+	fixture_free(f);
 }
 
 TEST(a_slow_network_gets_max_age_but_not_from_a_few_messages)
@@ -43,6 +44,7 @@ TEST(a_slow_network_gets_max_age_but_not_from_a_few_messages)
 	assert_int_equal(window(f), -1);
 	arrive(f, 10, 10, HOUR);
 	assert_int_equal(window(f), 30 * DAY);
+	fixture_free(f);
 }
 
 TEST(it_follows_the_last_half_of_a_full_store)
@@ -53,6 +55,7 @@ TEST(it_follows_the_last_half_of_a_full_store)
 	assert_in_range(window(f), 490000, 502000);
 	arrive(f, 3001, 3510, 10);
 	assert_in_range(window(f), 4900, 5100);
+	fixture_free(f);
 }
 
 TEST(large_messages_count_by_their_size)
@@ -63,6 +66,7 @@ TEST(large_messages_count_by_their_size)
 	play(f, "size 9800");
 	arrive(f, 1, 300, 1000);
 	assert_in_range(window(f), 48000, 51000);
+	fixture_free(f);
 }
 
 TEST(it_never_exceeds_the_life_of_a_quiet_publishers_message)
@@ -87,6 +91,7 @@ TEST(it_never_exceeds_the_life_of_a_quiet_publishers_message)
 			arrive(f, seq, seq, pauses_ms[i]);
 		}
 		assert_in_range(seq, 395, 405);
+		fixture_free(f);
 	}
 }
 
@@ -97,6 +102,7 @@ TEST(a_quiet_beginning_does_not_hide_the_present_rate)
 	arrive(f, 1, 100, 5 * HOUR);
 	arrive(f, 101, 1000, 10000);
 	assert_in_range(window(f), 49000000, 50100000);
+	fixture_free(f);
 }
 
 TEST(old_messages_that_arrive_late_count_by_their_age)
@@ -109,6 +115,7 @@ TEST(old_messages_that_arrive_late_count_by_their_age)
 		f->node->g.store.first->prev->came.at_ms -= DAY;
 	}
 	assert_in_range(window(f), 490000, 505000);
+	fixture_free(f);
 }
 
 TEST(what_a_quiet_run_left_long_ago_does_not_count)
@@ -119,4 +126,5 @@ TEST(what_a_quiet_run_left_long_ago_does_not_count)
 		play(f, "0 sends b%d; jump 60000", seq);
 	arrive(f, 1, 6000, 1000);
 	assert_in_range(window(f), 980000, 1002000);
+	fixture_free(f);
 }
