@@ -66,7 +66,7 @@ static int open_mark(const struct config_seed *seed, bool own)
 	struct hash id = hash_of(text.s, strlen(text.s));
 	struct sockaddr_un name = { AF_UNIX, MARK_PREFIX };
 	const struct sockaddr *any = (const struct sockaddr *)&name;
-	int fd = clofork_mark(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+	int fd = clofork_datagram(AF_UNIX);
 
 	hash_format(&id, name.sun_path + sizeof MARK_PREFIX - 1);
 	if (fd < 0 || (own ? bind : connect)(fd, any, sizeof name) == 0)

@@ -57,17 +57,27 @@ int clofork_mark(int fd)
 	return fd;
 }
 
-int clofork_socket(int domain)
+static int open_socket(int domain, int type)
 {
 	int fd;
 
 	if (!is_guest())
-		return socket(domain, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		return socket(domain, type | SOCK_CLOEXEC, 0);
 	lock();
-	fd = socket(domain, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	fd = socket(domain, type | SOCK_CLOEXEC, 0);
 	mark_locked(fd);
 	unlock();
 	return fd;
+}
+
+int clofork_socket(int domain)
+{
+	return open_socket(domain, SOCK_STREAM);
+}
+
+int clofork_datagram(int domain)
+{
+	return open_socket(domain, SOCK_DGRAM);
 }
 
 int clofork_accept(int listener, struct sockaddr *from, socklen_t *len)

@@ -14,6 +14,7 @@ bool clofork_init(void);
 int clofork_mark(int fd);
 /* Returns a marked close-on-exec stream socket, or -1 with errno. */
 int clofork_socket(int domain);
+int clofork_datagram(int domain); /* likewise, a datagram socket */
 /* As accept, but marks the socket. Only one thread may accept on a listener. */
 int clofork_accept(int listener, struct sockaddr *from, socklen_t *len);
 void clofork_close(int fd); /* marked or not; -1 is fine */
