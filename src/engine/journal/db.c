@@ -161,7 +161,7 @@ static int create_file(const char *path)
  * or SQLite would create one. */
 static int connect_read_only(struct db *d)
 {
-	bool has_log = access(db_name(d->path, DB_LOG).s, F_OK) == 0;
+	bool has_log = access(db_log_name(d->path).s, F_OK) == 0;
 	struct buf uri = { 0 };
 	int rc = SQLITE_NOMEM;
 

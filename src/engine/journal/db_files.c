@@ -10,7 +10,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -45,6 +47,18 @@ struct db_name db_name(const char *path, const char *suffix)
 	return name;
 }
 
+/* SQLite keeps the log beside the target of a symbolic link. */
+struct db_name db_log_name(const char *path)
+{
+	char target[PATH_MAX];
+	struct stat name;
+
+	if (lstat(path, &name) == 0 && S_ISLNK(name.st_mode) &&
+	    realpath(path, target) != NULL)
+		path = target;
+	return db_name(path, DB_LOG);
+}
+
 bool db_is_successor(const struct db *d)
 {
 	return strcmp(d->in_use, d->path) != 0;
@@ -67,8 +81,7 @@ static bool follow_file(const char *path, struct file_mark *mark, off_t kept)
 enum err db_watch_files(struct db *d)
 {
 	bool file = follow_file(d->in_use, &d->file, -1);
-	bool log =
-		follow_file(db_name(d->in_use, DB_LOG).s, &d->log, DB_LOG_KEPT);
+	bool log = follow_file(db_log_name(d->in_use).s, &d->log, DB_LOG_KEPT);
 	bool blocks =
 		d->blocks.fd < 0 || follow_file(db_name(d->in_use, DB_BLOCKS).s,
 						&d->block_file, -1);
@@ -92,16 +105,12 @@ static void require_file(struct file_mark *mark)
 
 void db_watch_opened_files(struct db *d)
 {
-	struct stat name;
-
 	d->block_file = (struct file_mark){ 0 };
 	(void)db_watch_files(d);
 	if (*d->read_only != '\0')
 		return;
 	require_file(&d->file);
-	/* SQLite keeps the log beside the target of a symbolic link. */
-	if (lstat(d->in_use, &name) != 0 || !S_ISLNK(name.st_mode))
-		require_file(&d->log);
+	require_file(&d->log);
 	if (d->blocks.fd >= 0)
 		require_file(&d->block_file);
 }

@@ -207,6 +207,7 @@ enum err db_load_values(struct db *d, db_reader *read, void *ctx);
 /* --- db_files.c --- */
 
 struct db_name db_name(const char *path, const char *suffix);
+struct db_name db_log_name(const char *path);
 /* Fails if a file was removed, replaced or truncated since the last call. */
 enum err db_watch_files(struct db *d);
 /* Notes the writes that were lost while SQLite opened the files. If a file was

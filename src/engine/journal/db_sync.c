@@ -114,7 +114,7 @@ static bool sync_file(const char *path, bool optional)
 bool db_sync_beside(const struct db *d)
 {
 	return sync_file(db_name(d->path, DB_BLOCKS).s, true) &&
-	       sync_file(db_name(d->path, DB_LOG).s, false);
+	       sync_file(db_log_name(d->path).s, false);
 }
 
 bool db_sync_to_close(struct db *d)
@@ -129,7 +129,7 @@ bool db_sync_to_close(struct db *d)
 
 static enum err start_job(struct db *d)
 {
-	int fd = open(db_name(d->in_use, DB_LOG).s, O_RDWR | O_CLOEXEC);
+	int fd = open(db_log_name(d->in_use).s, O_RDWR | O_CLOEXEC);
 
 	if (fd < 0)
 		return db_sync(d);

@@ -370,12 +370,13 @@ static enum err with_image(const char *path, struct raw_scan *s,
 			   enum err (*work)(struct image *, const char *))
 {
 	struct image *m = calloc(1, sizeof *m);
-	char log[PATH_MAX];
+	char target[PATH_MAX], log[PATH_MAX + 8];
 	enum err e;
 
 	if (m == NULL)
 		return ERR_NOMEM;
-	snprintf(log, sizeof log, "%s-wal", path);
+	snprintf(log, sizeof log, "%s-wal", /* beside the target of a link */
+		 realpath(path, target) != NULL ? target : path);
 	m->scan = s;
 	m->page_bytes = s->page_bytes;
 	m->fd = -1;

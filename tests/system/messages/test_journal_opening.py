@@ -2,7 +2,7 @@
 
 import pytest
 from fixtures import preloaded
-from journal_host import JournalHost, bulk
+from journal_host import JournalHost, bulk, single
 from net import wait_until
 from value_host import ValueHost
 
@@ -96,3 +96,23 @@ def test_a_file_without_a_log_beside_it_is_written(net, change):
     assert "was removed" not in host.process.synced_log()
     host.process.kill()
     assert host.up().lookup("ab") == {"a": "1", "b": "2"}
+
+
+def test_numbered_messages_and_the_log_of_a_linked_journal(net, seedpeer, monkeypatch):
+    host = single(net)
+    host.down()
+    elsewhere = host.directory / "elsewhere"
+    elsewhere.mkdir()
+    host.journal.symlink_to(host.journal.rename(elsewhere / host.journal.name))
+    monkeypatch.chdir(host.up().directory)
+    with seedpeer.Peer({"wait": 60, "receive": False}) as peer:
+        peer.publish("tea", sender="till", number=1)
+        host.process.kill()
+        host.up()
+        assert peer.last_number("till") == 1
+        (elsewhere / "messages.db-wal").unlink()
+        peer.publish("cake")
+        host.process.wait_log("-wal file was removed")
+        host.wait_status(journal="ok")
+    host.process.kill()
+    host.up().expect(["tea", "cake"])
