@@ -7,6 +7,7 @@
 #include "io/os/clock.h"
 #include "io/transport/distance.h"
 #include "engine/member/publisher.h"
+#include "engine/values/machines.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,8 @@ static void on_follow(struct host *h, struct guest *g,
 		.files = true,
 		.versions = true,
 		.copies = h->is_daemon,
+		.sole = h->is_daemon && h->now.single &&
+			machines_count(h->me) <= 1,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {

@@ -48,9 +48,7 @@ def test_count_wait_and_since_last_ignore_other_topics(net, seed, clients):
     for options, lines in [(["--count", "2"], range(2)), (["--count", "1498"], range(2, 1500)),
                            (["--wait", str(5 * SLOW)], [])]:
         done = net.run(*receive, *options)
-        warning = b"peer: warning: the local daemon has no neighbor, so messages may be missing\n"
-        is_alone = clients == "auto" and "--wait" in options
-        assert (done.returncode, done.stderr) == (0, warning if is_alone else b"")
+        assert (done.returncode, done.stderr) == (0, b"")
         assert [int(line) for line in done.stdout.split()] == list(lines)
 
 

@@ -5,7 +5,7 @@ import time
 
 from api_host import ApiHost
 from fixtures import preloaded
-from journal_host import JournalHost, pair
+from journal_host import JournalHost, single
 from net import PEER, SLOW, freeze, wait_until
 
 SMALL = {"gossip__store_messages": 100}
@@ -51,9 +51,10 @@ def test_doctor_names_the_setting_that_limits_the_window(net):
 
 
 def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
-    host, other, _ = pair(net)
+    host = single(net, peer__name="office")
+    other = JournalHost(net, "shop", peer__name="shop").up()
     other.send(["sale"])
-    host.wait_status(store_messages=1)
+    host.wait_status(store_messages=1, machines=2, neighbors=1)
     done = host.run("receive", "--wait=0.2")
     assert (done.returncode, done.stdout, done.stderr) == (0, b"sale\n", b"")
     other.down()
@@ -61,6 +62,13 @@ def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
     done = host.run("receive", "--wait=0.2")
     assert (done.returncode, done.stdout) == (0, b"sale\n")
     assert b"has no neighbor, so messages may be missing" in done.stderr
+
+
+def test_receive_does_not_warn_on_the_only_machine(net):
+    host = single(net)
+    host.send(["sale"])
+    done = host.run("receive", "--wait=0.2")
+    assert (done.returncode, done.stdout, done.stderr) == (0, b"sale\n", b"")
 
 
 def test_receive_does_not_wait_long_for_a_frozen_daemon_to_name_its_neighbors(net):
