@@ -79,8 +79,10 @@ static enum rpc_status ask(struct rpc_call *c, struct request q)
 {
 	const struct rpc_request *call = c->request;
 	struct buf members = { 0 };
+	atomic_bool sent = false;
 	enum err e;
 
+	q.sent = &sent;
 	q.selection = (struct selection){ call->tags, call->machines };
 	q.all = call->all;
 	q.expect = call->expect;
@@ -91,6 +93,7 @@ static enum rpc_status ask(struct rpc_call *c, struct request q)
 		buf_reset(&members);
 	}
 	e = rpc_ask_members(&c->client, &q, &members, &c->reason);
+	c->repeatable = e != ERR_OK && e != ERR_KEY && !sent;
 	if (e == ERR_STOPPED && !rpc_is_cancelled(&c->client))
 		(void)rpc_fail(c, RPC_OK,
 			       "no member was asked: no seed has answered in "
@@ -182,25 +185,25 @@ static enum rpc_status dispatch(struct rpc_call *c)
 	return *q->sender != '\0' ? senders_serve(c) : rpc_publish(c);
 }
 
-/* Calls that wait for members are counted apart, so that they cannot keep
- * publishers out. */
 enum rpc_status rpc_run(struct rpc_call *c)
 {
-	bool asks = c->request->verb >= RPC_CONFIRM;
-	atomic_uint *running = &c->client.me->calls[asks];
+	enum rpc_verb verb = c->request->verb;
 	enum rpc_status status;
 
-	if (atomic_fetch_add(running, 1) >= RPC_CALLS_MAX)
-		status = rpc_fail(c, RPC_UNAVAILABLE,
-				  "the daemon is already serving %d %s",
-				  RPC_CALLS_MAX,
-				  asks ? "queries and receipts" : "publishers");
-	else if (clock_ms() > c->request->deadline_ms)
+	if (!rpc_take_place(c)) /* AsyncPeer looks for "already serving" */
+		return rpc_fail(c, RPC_UNAVAILABLE,
+				"the daemon is already serving %d %s",
+				RPC_CALLS_MAX,
+				verb >= RPC_CONFIRM ? "queries and receipts"
+						    : "publishers");
+	if (clock_ms() > c->request->deadline_ms)
 		status = rpc_fail(c, RPC_UNAVAILABLE,
 				  "the call reached the daemon after its time "
 				  "limit");
 	else
 		status = dispatch(c);
-	atomic_fetch_sub(running, 1);
+	rpc_free_place(c);
+	c->repeatable |= status == RPC_UNAVAILABLE ||
+			 (verb == RPC_LAST && status == RPC_UNCONFIRMED);
 	return status;
 }

@@ -6,8 +6,6 @@
 #include "engine/gateway/rpc_call.h"
 #include "engine/query/round.h"
 
-/* At most this many calls wait for members, and as many others run. */
-#define RPC_CALLS_MAX 64
 /* A call ends at most this long after its deadline, unless the disk stalls. A
  * census from afar, or after a dial, may add DIRECT_DELAY_MS. */
 #define RPC_GRACE_MS 400

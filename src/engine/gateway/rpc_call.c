@@ -2,12 +2,17 @@
 
 #include "io/os/clock.h"
 
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #define PAUSE_MS 2
+
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* places.mu */
+/* The running calls, oldest first. Those that wait for members are counted
+ * apart, so that they cannot keep publishers out. */
+static struct rpc_call *places[2];
 
 enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 			 const char *fmt, ...)
@@ -23,10 +28,38 @@ enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 	return status;
 }
 
+bool rpc_take_place(struct rpc_call *c)
+{
+	struct rpc_call **list = &places[c->request->verb >= RPC_CONFIRM], *k;
+	int taken;
+
+	mutex_lock(&mu);
+	LL_COUNT(*list, k, taken);
+	for (k = *list; k != NULL && taken >= RPC_CALLS_MAX; k = k->next) {
+		if (poll(&k->client.hang_up, 1, 0) > 0) {
+			k->client.displaced = true;
+			LL_DELETE(*list, k);
+			taken--;
+		}
+	}
+	if (taken < RPC_CALLS_MAX)
+		LL_APPEND(*list, c);
+	mutex_unlock(&mu);
+	return taken < RPC_CALLS_MAX;
+}
+
+void rpc_free_place(struct rpc_call *c)
+{
+	mutex_lock(&mu);
+	if (!c->client.displaced)
+		LL_DELETE(places[c->request->verb >= RPC_CONFIRM], c);
+	mutex_unlock(&mu);
+}
+
 bool rpc_is_cancelled(const struct rpc_client *c)
 {
 	return c->me->observer.is_ending(c->me->observer.ctx) ||
-	       c->has_left(c->ctx);
+	       c->displaced || c->has_left(c->ctx);
 }
 
 bool rpc_pause(const struct rpc_call *c)

@@ -5,12 +5,19 @@
 #include "engine/gateway/rpc_request.h"
 #include "engine/member/member.h"
 
+#include <poll.h>
+
+/* At most this many calls wait for members, and as many others run. */
+#define RPC_CALLS_MAX 64
+
 /* Whoever has made a call, or has delegated a request. */
 struct rpc_client {
 	struct member *me;
 	const char *no_queries; /* why it may send none; or NULL */
 	bool (*has_left)(void *ctx);
 	void *ctx;
+	struct pollfd hang_up; /* has an event once it seems to have gone */
+	atomic_bool displaced; /* another call has taken its place */
 };
 
 struct rpc_call {
@@ -18,11 +25,17 @@ struct rpc_call {
 	const struct rpc_request *request;
 	struct buf reason; /* of a failure; one line */
 	struct buf lines;  /* the result: a JSON object on each */
+	bool repeatable;   /* it has failed, and has changed nothing */
+	struct rpc_call *next; /* that has a place */
 };
 
 /* Sets the reason, and returns the status. */
 enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 			 const char *fmt, ...) PRINTF_LIKE(3, 4);
+/* Takes a place among the running calls. If all are taken, it cancels the oldest
+ * call whose client has gone. Returns false if there is none. */
+bool rpc_take_place(struct rpc_call *c);
+void rpc_free_place(struct rpc_call *c);
 /* Returns whether the daemon is stopping, or the client has left. */
 bool rpc_is_cancelled(const struct rpc_client *c);
 /* Sleeps briefly. Returns false if the call is cancelled, or its time is up. */

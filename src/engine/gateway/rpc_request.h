@@ -10,6 +10,9 @@
 #define RPC_PREFIX "call\n"   /* of a delegated request */
 #define RPC_MACHINES_MAX 4096 /* bytes of all selected names */
 #define RPC_WAIT_MS_MAX QUERY_LONG_MS_MAX
+/* The first line of an answer, with any status, if the call may be repeated at
+ * the next daemon. */
+#define RPC_STOPPING "the daemon is stopping"
 
 enum rpc_verb { RPC_PUBLISH, RPC_LAST, RPC_FORGET, RPC_CONFIRM, RPC_QUERY };
 

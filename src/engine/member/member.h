@@ -141,7 +141,6 @@ struct member {
 	atomic_uint queries;   /* programs that run for a Query */
 	/* Queries that wait for a running program, by entry of [queries]. */
 	atomic_uint socket_queries[CONFIG_QUERIES_MAX];
-	atomic_uint calls[2]; /* see rpc_run */
 	bool opened;
 	bool is_daemon, standby, transient;
 	atomic_bool had_keeper; /* as a neighbor, in this or an earlier run */

@@ -220,6 +220,8 @@ static enum outcome query(const struct caller *c, const struct request *q,
 	enum err e;
 
 	memcpy(m.query.name, q->name, strnlen(q->name, NETWORK_MAX - 1));
+	if (q->sent != NULL)
+		*q->sent = true;
 	e = exchange(c, k, &m, &reply, end_ms + GRACE_MS);
 	if (e != ERR_OK)
 		return e == ERR_TIMEOUT && clock_ms() >= end_ms

@@ -30,6 +30,7 @@ struct request {
 	int64_t repeat_until_ms; /* it asks pending members again; or 0 */
 	bool keeps_list; /* the member list of the previous round will do */
 	bool for_program; /* the member list counts against the deadline */
+	atomic_bool *sent; /* set once a member may have the query; or NULL */
 	/* For query/direct.h: */
 	bool keeps_call;   /* the member is asked to keep the connection open */
 	struct call *call; /* while it is usable, only its member is asked */

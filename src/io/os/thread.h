@@ -58,6 +58,7 @@
  *   resume.mu     the ranges that wait for that file     -
  *   published.mu  the messages that --confirm asks for   -
  *   senders.mu    the senders that threads are using     -
+ *   places.mu     the calls that the daemon is serving   -
  *   kept.mu       the last member list; kept connections -
  *   route.mu      whether a program is client or member  client.mu
  *   input.mu      who reads a local client's socket      client.mu, and those
