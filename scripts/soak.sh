@@ -9,7 +9,7 @@
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
-#   queries     receipts and queries with 100 members; 300 tills ask one office
+#   queries     100 members; 300 tills ask one office; 200 calls while a daemon restarts
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
 #   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
@@ -114,6 +114,7 @@ queries() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'receipts and queries' processes gcc tests/soak/soak_queries.py
 	stage 'calls to one machine' with_hosts processes gcc tests/soak/soak_calls.py
+	stage 'concurrent calls' processes gcc tests/soak/soak_concurrent_calls.py
 }
 
 machines() {

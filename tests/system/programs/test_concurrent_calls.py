@@ -1,0 +1,294 @@
+"""The library's calls in crowds, and while their daemon restarts."""
+
+import asyncio
+import contextlib
+import json
+import os
+import select
+import signal
+import socket
+import subprocess
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from api_host import TOKEN, ApiHost
+from net import holds, wait_until
+
+T = 60
+PLACES = 64
+
+
+@pytest.fixture
+def mute():
+    """The socket of a program that answers only when the test does."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as path, socket.socket(socket.AF_UNIX) as server:
+        os.chmod(path, 0o755)
+        server.bind(f"{path}/mute.sock")
+        server.listen(2 * PLACES)
+        server.settimeout(T)
+        yield server
+
+
+def machine(net, name, **settings):
+    host = ApiHost(net, name=name, peer__name=name, http__queries="yes", **settings).up()
+    wait_until(lambda: host.listen in net.known(), what="the seed lists it")
+    return host
+
+
+@pytest.fixture
+def shop(net, mute, monkeypatch):
+    net.start_seeds(1)
+    host = machine(net, "shop", queries__mute=f"unix:{mute.getsockname()}",
+                   control__queries="group")
+    monkeypatch.chdir(host.directory)
+    return host
+
+
+def run(seedpeer, use, wait=T):
+    async def main():
+        async with await seedpeer.AsyncPeer.open({"wait": wait, "receive": False}) as peer:
+            return await asyncio.wait_for(use(peer), 3 * T)
+    return asyncio.run(main())
+
+
+def sell(peer, number, sender="till", data=None, timeout=T):
+    return asyncio.ensure_future(peer.publish(f"{sender} {number}" if data is None else data,
+                                              sender=sender, number=number, timeout=timeout))
+
+
+async def kinds(*calls):
+    return [type(end).__name__ for end in await asyncio.gather(*calls, return_exceptions=True)]
+
+
+def test_numbers_go_out_in_order_also_in_a_replay(shop, seedpeer):
+    async def use(peer):
+        assert await kinds(*(sell(peer, n) for n in range(1, 31))) == ["Sent"] * 30
+        replay = await kinds(*(sell(peer, n) for n in range(28, 41)))
+        assert replay == ["FileExistsError"] * 2 + ["Sent"] * 11
+    run(seedpeer, use)
+    assert shop.texts() == [f"till {n}" for n in range(1, 41)]
+
+
+def test_no_number_is_published_after_one_that_is_invalid(shop, seedpeer):
+    async def use(peer):
+        behind = ["BlockingIOError"] * 2
+        assert await kinds(sell(peer, 1, data=7), sell(peer, 2), sell(peer, 3)) == \
+            ["TypeError", *behind]
+        assert await kinds(sell(peer, 1), sell(peer, 2, data=bytes(2 << 20)), sell(peer, 3),
+                           sell(peer, 4), sell(peer, 1, "other")) == \
+            ["Sent", "OSError", *behind, "Sent"]
+        assert await peer.last_number("till") == 1
+    run(seedpeer, use)
+
+
+@pytest.mark.parametrize("how", ["cancelled", "late"])
+def test_a_call_that_leaves_the_queue_fails_only_those_behind_it(shop, seedpeer, how):
+    async def use(peer):
+        shop.down()
+        ahead = sell(peer, 1), sell(peer, 2)
+        leaver, behind = sell(peer, 3, timeout=0.2 if how == "late" else T), sell(peer, 4)
+        await asyncio.sleep(0)
+        if how == "cancelled":
+            leaver.cancel()
+        assert await kinds(leaver, behind) == \
+            ["BlockingIOError" if how == "late" else "CancelledError", "BlockingIOError"]
+        again = sell(peer, 3), sell(peer, 4)
+        await asyncio.to_thread(shop.up)
+        assert await kinds(*ahead, *again) == ["Sent"] * 4
+    run(seedpeer, use)
+    assert shop.texts() == [f"till {n}" for n in range(1, 5)]
+
+
+def test_a_stop_ends_all_waiting_numbers_alike(shop, seedpeer):
+    async def use(peer):
+        shop.down()
+        calls = [sell(peer, n) for n in (1, 2, 3)]
+        await asyncio.sleep(0.1)
+        peer.stop()
+        assert await kinds(*calls) == ["Stopped"] * 3
+    run(seedpeer, use)
+
+
+def test_an_explicit_timeout_includes_the_wait_for_a_turn(shop, seedpeer):
+    async def use(peer):
+        await peer.flush(0)
+        shop.down()
+        await peer.send("unacknowledged")
+        patient = [asyncio.ensure_future(call) for call in (
+            *(peer.query("ping", timeout=10 * T) for _ in range(PLACES)),
+            *(peer.publish("tea", timeout=10 * T) for _ in range(16)),
+            *(peer.flush() for _ in range(16)))]
+        await asyncio.sleep(0)
+        assert await kinds(peer.publish("tea", timeout=0.1), peer.last_number("till", timeout=0.1),
+                           peer.forget_sender("till", timeout=0.1), peer.query("ping", timeout=0.1),
+                           peer.confirm("key", timeout=0.1), peer.flush(0.1)) == \
+            ["BlockingIOError"] * 5 + ["TimeoutError"]
+        assert not any(call.done() for call in patient)
+        peer.stop()
+        await kinds(*patient)
+    run(seedpeer, use, wait=10 * T)
+
+
+def test_the_timeout_goes_on_after_the_turn_and_the_default_begins_there(shop, seedpeer,
+                                                                         monkeypatch):
+    def note(_handle, _operation, _name, timeout):
+        limits.append(timeout)
+        yield from ()
+    limits = []
+
+    async def use(peer):
+        shop.down()
+        monkeypatch.setattr(seedpeer._Handle, "sender", note)
+        began = time.monotonic()
+        ends = await asyncio.gather(*(peer.publish("tea") for _ in range(32)),
+                                    peer.last_number("till", timeout=T), peer.last_number("till"),
+                                    return_exceptions=True)
+        assert all("not begun" not in str(end) for end in ends)
+        assert time.monotonic() - began > 0.7
+    run(seedpeer, use, wait=0.5)
+    assert limits[0] < T - 0.7 and limits[1] is None
+
+
+# --- restarts ---
+
+def requests_read(host):
+    """The connections to the control socket that the daemon has accepted and read."""
+    listing = subprocess.run(["ss", "-xH", "state", "established", "src",
+                              f"*peer-{host.port}.sock"], capture_output=True, check=True)
+    rows = map(bytes.split, listing.stdout.splitlines())
+    return sum(row[1] == b"0" and row[4] != b"0" for row in rows)
+
+
+def connections(host):
+    with open("/proc/net/unix") as table:
+        return sum(f"peer-{host.port}.sock" in line for line in table) - 1
+
+
+@pytest.mark.parametrize("how", ["stop", "kill"])
+def test_calls_that_have_changed_nothing_go_to_the_next_daemon(net, seedpeer, monkeypatch, how):
+    net.start_seeds(1)
+    office = machine(net, "office")
+    shop = machine(net, "shop", overlay__dial_timeout="60s")
+    shop.wait_status(neighbors=1)
+    monkeypatch.chdir(shop.directory)
+    with ThreadPoolExecutor() as pool, seedpeer.Peer({"wait": T, "receive": False}) as peer:
+        sent = peer.publish("tea")
+        office.process.send_signal(signal.SIGSTOP)
+        receipt = pool.submit(peer.confirm, sent, machine="office")
+        query = pool.submit(peer.query, "ping", machine="office")
+        wait_until(lambda: requests_read(shop) == 2)
+        shop.down() if how == "stop" else shop.process.kill()
+        office.process.send_signal(signal.SIGCONT)
+        shop.up()
+        assert receipt.result()
+        if how == "stop":
+            assert query.result()
+        else:  # only the daemon knew that it had not sent it
+            assert isinstance(query.exception(), TimeoutError)
+
+
+def test_a_publish_that_waits_for_a_neighbor_goes_to_the_next_daemon(net, seedpeer, monkeypatch):
+    seed, = net.start_seeds(1)
+    seed.kill()
+    shop = ApiHost(net)
+    shop.set(peer__state_dir="")
+    monkeypatch.chdir(shop.up().directory)
+    with ThreadPoolExecutor() as pool, seedpeer.Peer({"wait": T, "receive": False}) as peer:
+        call = pool.submit(peer.publish, "tea")
+        wait_until(lambda: requests_read(shop) == 1)
+        shop.down()
+        net.seed(0)
+        shop.up()
+        assert call.result().seq == 1
+
+
+def test_a_request_that_a_killed_daemon_has_not_read_goes_to_the_next(shop, seedpeer):
+    with ThreadPoolExecutor() as pool, seedpeer.Peer({"wait": T, "receive": False}) as peer:
+        shop.process.send_signal(signal.SIGSTOP)
+        calls = pool.submit(peer.publish, "tea"), pool.submit(peer.query, "ping")
+        wait_until(lambda: connections(shop) == 2)
+        shop.process.kill()
+        shop.up()
+        assert calls[0].result().seq == 1 and calls[1].result()
+
+
+# --- the daemon's places ---
+
+def ask_over_http(host):
+    link = socket.create_connection(host.web.rsplit(":", 1))
+    link.sendall(f"POST /v1/queries?name=mute&wait=10m HTTP/1.0\r\n"
+                 f"Authorization: Bearer {TOKEN}\r\n\r\n".encode())
+    return link
+
+
+def ask_as_another_user(host):
+    path = host.socket.with_name(f"peer-{host.port}.sock")
+    path.chmod(0o666)
+    path.parent.chmod(0o755)
+    link, folder = socket.socket(socket.AF_UNIX), os.open(path.parent, os.O_PATH)
+    child = os.fork()
+    if child == 0:  # the socket keeps the credentials of whoever has connected it
+        try:
+            os.fchdir(folder)
+            os.setuid(65534)
+            link.connect(path.name)
+        finally:
+            os._exit(0)
+    os.waitpid(child, 0)
+    os.close(folder)
+    deadline = int(time.clock_gettime(time.CLOCK_BOOTTIME) + 10 * T) * 1000
+    request = {"command": f"relay call\nquery\n{deadline}\n\nname=mute"}
+    link.sendall(json.dumps(request).encode() + b"\n")
+    return link
+
+
+def fill_places(stack, host, mute, ask):
+    """Returns the callers' connections, and those of their queries at the program."""
+    callers, queries = [], []
+    for _ in range(PLACES):
+        callers.append(stack.enter_context(ask(host)))
+        queries.append(stack.enter_context(mute.accept()[0]))
+    return callers, queries
+
+
+def ended(queries):
+    poller = select.poll()
+    for query in queries:
+        poller.register(query, select.POLLRDHUP)
+    gone = dict(poller.poll(0))
+    return [i for i, query in enumerate(queries) if query.fileno() in gone]
+
+
+@pytest.mark.parametrize("ask", [ask_over_http,
+                                 pytest.param(ask_as_another_user, marks=pytest.mark.root)])
+def test_a_call_without_a_caller_runs_until_its_place_is_needed(shop, mute, seedpeer, ask):
+    with contextlib.ExitStack() as stack:
+        callers, queries = fill_places(stack, shop, mute, ask)
+        peer = stack.enter_context(seedpeer.Peer({"wait": T, "receive": False}))
+        with pytest.raises(BlockingIOError, match="already serving 64"):
+            peer.query("ping")
+        for caller in callers[5:]:
+            caller.close()
+        assert peer.publish("tea")
+        holds(lambda: not ended(queries), 0.3)
+        assert peer.query("ping")
+        wait_until(lambda: ended(queries))
+        assert peer.query("ping")
+        holds(lambda: ended(queries) == [5], 0.3)
+
+
+def test_async_queries_wait_for_their_turn_and_for_a_place(shop, mute, seedpeer):
+    async def use(peer):
+        with pytest.raises(BlockingIOError, match="already serving 64"):
+            await peer.query("ping", timeout=0.2)
+        calls = [asyncio.ensure_future(peer.query("ping", machine="shop", timeout=T))
+                 for _ in range(150)]
+        await asyncio.sleep(0.3)
+        assert not any(call.done() for call in calls)
+        stack.close()
+        assert all(await asyncio.gather(*calls))
+    with contextlib.ExitStack() as stack:
+        fill_places(stack, shop, mute, ask_over_http)
+        run(seedpeer, use)
