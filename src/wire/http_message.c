@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define FROM "Seedpeer-From"
 #define KEY "Seedpeer-Key"
@@ -56,8 +57,13 @@ static bool read_header(struct plain_text line, struct http_message *m)
 		m->from = value;
 	if (ascii_casecmp(name, KEY) == 0)
 		m->key = value;
+	if (ascii_casecmp(name, "Transfer-Encoding") == 0) {
+		m->chunked = value.n == strlen("chunked") &&
+			     ascii_ncasecmp(value.at, "chunked", value.n) == 0;
+		return m->chunked;
+	}
 	if (ascii_casecmp(name, LENGTH) != 0)
-		return ascii_casecmp(name, "Transfer-Encoding") != 0;
+		return true;
 	if (!decimal_read(value.at, value.n, SIZE_MAX / 2, &length))
 		return false;
 	m->body_bytes = (size_t)length;
@@ -67,24 +73,82 @@ static bool read_header(struct plain_text line, struct http_message *m)
 enum err http_message_parse(const char *text, size_t n, struct http_message *m)
 {
 	size_t limit = n < HTTP_MESSAGE_HEAD_MAX ? n : HTTP_MESSAGE_HEAD_MAX;
+	const struct http_message empty = { .body_bytes = HTTP_MESSAGE_OPEN };
 
-	*m = (struct http_message){ .body_bytes = HTTP_MESSAGE_OPEN };
-	for (size_t at = 0; at < limit;) {
+	*m = empty;
+	for (size_t at = 0, start = 0; at < limit;) {
 		const char *end = memchr(text + at, '\n', limit - at);
+		bool is_first = at == start;
 		struct plain_text line;
 
 		if (end == NULL)
 			break;
 		line = trim(text + at, end);
-		if (at > 0 && line.n == 0) {
-			m->head_bytes = (size_t)(end + 1 - text);
+		at = (size_t)(end + 1 - text);
+		if (is_first || line.n > 0) {
+			if (!(is_first ? read_first_line : read_header)(line, m))
+				return ERR_SYNTAX;
+		} else if (m->status / 100 == 1) {
+			*m = empty;
+			start = at;
+		} else {
+			if (m->status == 204 || m->status == 304) {
+				m->chunked = false;
+				m->body_bytes = 0;
+			}
+			m->head_bytes = at;
 			return ERR_OK;
 		}
-		if (!(at == 0 ? read_first_line : read_header)(line, m))
-			return ERR_SYNTAX;
-		at = (size_t)(end + 1 - text);
 	}
 	return limit == HTTP_MESSAGE_HEAD_MAX ? ERR_TOO_LONG : ERR_NOT_FOUND;
+}
+
+/* Accepts "HEX" and "HEX;EXTENSIONS". */
+static bool read_chunk_size(const char *at, const char *end, size_t *size)
+{
+	static const char digits[] = "0123456789abcdef";
+	const char *semicolon = memchr(at, ';', (size_t)(end - at));
+	struct plain_text hex = trim(at, semicolon != NULL ? semicolon : end);
+
+	*size = 0;
+	for (size_t i = 0; i < hex.n; i++) {
+		const char *digit = strchr(digits, ascii_lower(hex.at[i]));
+
+		if (digit == NULL || *digit == '\0' || *size > SIZE_MAX / 16)
+			return false;
+		*size = *size * 16 + (size_t)(digit - digits);
+	}
+	return hex.n > 0;
+}
+
+enum err http_chunks_decode(struct http_chunks *c, struct buf *b)
+{
+	const char *at = b->data + c->end, *end = b->data + b->len;
+
+	for (;;) {
+		size_t rest = (size_t)(end - at), n = MIN(c->left, rest);
+		const char *eol;
+
+		memmove(b->data + c->end, at, n);
+		c->end += n;
+		c->left -= n;
+		at += n;
+		rest -= n;
+		eol = memchr(at, '\n', MIN(rest, HTTP_CHUNK_LINE_MAX));
+		if (eol == NULL) {
+			memmove(b->data + c->end, at, rest);
+			b->len = c->end + rest;
+			return rest < HTTP_CHUNK_LINE_MAX ? ERR_NOT_FOUND
+							  : ERR_SYNTAX;
+		}
+		if (c->in_chunk ? !is_same_word("\r", at, (size_t)(eol - at))
+				: !read_chunk_size(at, eol, &c->left))
+			return ERR_SYNTAX;
+		if (!c->in_chunk && c->left == 0)
+			return ERR_OK;
+		c->in_chunk = !c->in_chunk;
+		at = eol + 1;
+	}
 }
 
 static void add_body(struct buf *out, struct bytes data)
@@ -99,7 +163,9 @@ static void add_body(struct buf *out, struct bytes data)
 void http_message_add_query(struct buf *out, const char *name, const char *from,
 			    const char *key, struct bytes data)
 {
-	buf_fmt(out, "POST /%s HTTP/1.0\r\nHost: localhost\r\n" FROM ": %s\r\n",
+	buf_fmt(out,
+		"POST /%s HTTP/1.1\r\nHost: localhost\r\n"
+		"Connection: close\r\n" FROM ": %s\r\n",
 		name, from);
 	if (*key != '\0')
 		buf_fmt(out, KEY ": %s\r\n", key);

@@ -238,7 +238,10 @@ for version in "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0":
     EXPECTED[version]["test_journal.py::test_messages_older_than_max_age_are_not_restored"] = (
         "it expects a restart to delete week-old messages, which now stay for 30 days")
 
-EXPECTED["0.9.0"] = {}
+EXPECTED["0.9.0"] = {
+    "test_calls.py::test_any_web_server_can_answer":
+        "it compares the request line, which now says HTTP/1.1; answers in HTTP/1.0 still work",
+}
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.

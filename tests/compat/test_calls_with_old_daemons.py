@@ -2,6 +2,7 @@
 
 import json
 import sys
+import tempfile
 
 import pytest
 from net import wait_until
@@ -41,6 +42,21 @@ def test_a_till_asks_an_office_of_the_other_version(net, seed, releases, one, ot
         assert evaluate(till, releases, library,
                         "peer.confirm(peer.publish('sold'), machine='office').ok")
     assert (office.directory / "asked").read_text() == "abcabc"
+
+
+@BOTH_WAYS
+def test_serve_answers_a_daemon_of_the_other_version(net, seed, releases, one, other):
+    script = ("import seedpeer\nwith seedpeer.Peer({'wait': 60}) as peer:\n"
+              "    peer.serve('price')\n    print(flush=True)\n"
+              "    for query in peer:\n        query.reply(query.data * 2)")
+    with tempfile.TemporaryDirectory(dir="/tmp") as short:
+        office = start(net, releases, one, "office", queries__price=f"unix:{short}/price.sock")
+        program = net.start([*office.prefix, sys.executable, "-B", "-c", script], "office",
+                            env={"PYTHONPATH": releases.program(other, "lib")})
+        wait_until(program.out)
+        assert evaluate(office, releases, NEW,
+                        "peer.query('price', 'tea').members[0].data.decode()") == "teatea"
+        program.kill()
 
 
 @BOTH_WAYS

@@ -1,5 +1,5 @@
 /* The parsers behind the calls of programs. Each gets the same input: a call, a
- * sender's log, an HTTP message, and the daemon's answer. */
+ * sender's log, an HTTP message, its chunks, and the daemon's answer. */
 #include "engine/gateway/rpc_request.h"
 #include "engine/gateway/sender_log.h"
 #include "library/results.h"
@@ -74,6 +74,28 @@ static void try_http(const char *text, size_t n)
 			 ERR_NOT_FOUND);
 }
 
+/* Chunks give the same result at once as byte by byte. */
+static void try_chunks(const char *text, size_t n)
+{
+	struct http_chunks whole = { 0 }, parts = { 0 };
+	struct buf a = { 0 }, b = { 0 };
+	enum err e = ERR_NOT_FOUND;
+
+	if (n == 0)
+		return;
+	for (size_t i = 0; i < n && e == ERR_NOT_FOUND; i++) {
+		assert_true(b.len - parts.end < HTTP_CHUNK_LINE_MAX);
+		buf_char(&b, text[i]);
+		e = http_chunks_decode(&parts, &b);
+	}
+	buf_add(&a, text, n);
+	assert_int_equal(http_chunks_decode(&whole, &a), e);
+	assert_int_equal(whole.end, parts.end);
+	assert_memory_equal(a.data, b.data, whole.end);
+	buf_free(&a);
+	buf_free(&b);
+}
+
 static void check_result(void *ctx, const struct seedpeer_result *r)
 {
 	(void)ctx;
@@ -108,6 +130,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_answer(answer);
 	try_log((const char *)data, size);
 	try_http((const char *)data, size);
+	try_chunks((const char *)data, size);
 	free(call);
 	free(answer);
 	return 0;

@@ -23,8 +23,9 @@ static bool is_below(const char *path, const char *directory)
 
 /* A missing socket is no fault, because its program may start later. */
 static void check_socket(const struct check *k, const char *key,
-			 const char *path)
+			 const struct command *command)
 {
+	const char *path = config_query_socket(command);
 	const char *fault = NULL;
 
 	if (strlen(path) >= sizeof(struct sockaddr_un){ 0 }.sun_path)
@@ -34,6 +35,11 @@ static void check_socket(const struct check *k, const char *key,
 	if (fault != NULL)
 		buf_fmt(k->lines, "[queries] %s cannot use %s: %s\n", key, path,
 			fault);
+	if (command->argc > 1)
+		buf_fmt(k->lines,
+			"[queries] %s ignores the words after its socket: "
+			"each query is posted to /%s at %s\n",
+			key, key, path);
 }
 
 static void check_command(const struct check *k, const char *section,
@@ -46,7 +52,7 @@ static void check_command(const struct check *k, const char *section,
 		return;
 	if (strcmp(section, "queries") == 0 &&
 	    config_query_socket(&command) != NULL)
-		check_socket(k, key, config_query_socket(&command));
+		check_socket(k, key, &command);
 	else if (!is_below(command.argv[0], k->skipped) &&
 		 !program_can_start(command.argv[0], &k->launcher, &why))
 		buf_fmt(k->lines, "[%s] %s cannot start: %s\n", section, key,

@@ -20,8 +20,8 @@ enum answer_verdict query_socket_ask(const char *path,
 				     struct socket_limits limits,
 				     struct spawn_end *end);
 /* Reads a message into *b, but not much more than QUERY_DATA_MAX of its body.
- * On ERR_OK, m->body_bytes is what it has read. ERR_TIMEOUT for either limit;
- * ERR_CLOSED; the errors of http_message_parse. */
+ * On ERR_OK, m->body_bytes is what it has read, with any chunks decoded.
+ * ERR_TIMEOUT for either limit; ERR_CLOSED; the errors of the parsers. */
 enum err MUST_CHECK query_socket_read(int fd, struct socket_limits limits,
 				      struct buf *b, struct http_message *m);
 

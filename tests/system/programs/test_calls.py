@@ -195,7 +195,7 @@ def test_any_web_server_can_answer(net, seedpeer, sockets, monkeypatch):
             asking = pool.submit(peer.query, "echo", "tea")
             with server.accept()[0] as link:
                 request = link.recv(1000)
-                assert request.startswith(b"POST /echo HTTP/1.0\r\n")
+                assert request.startswith(b"POST /echo HTTP/1.1\r\n")
                 assert request.endswith(b"\r\n\r\ntea")
                 link.sendall(answer)
             member, = asking.result().members

@@ -206,7 +206,14 @@ TEST(the_heads_of_answers)
 		unsigned status;
 		size_t body;
 	} rows[] = {
-		{ "HTTP/1.1 204\r\n\r\n", ERR_OK, 204, HTTP_MESSAGE_OPEN },
+		{ "HTTP/1.1 201\r\n\r\n", ERR_OK, 201, HTTP_MESSAGE_OPEN },
+		{ "HTTP/1.1 204\r\n\r\n", ERR_OK, 204, 0 },
+		{ "HTTP/1.1 304\nContent-Length: 3\n\n", ERR_OK, 304, 0 },
+		{ "HTTP/1.1 100\n\nHTTP/1.1 103\nContent-Length: 0\n\n"
+		  "HTTP/1.1 200\n\n",
+		  ERR_OK, 200, HTTP_MESSAGE_OPEN },
+		{ "HTTP/1.1 100\r\n\r\n", ERR_NOT_FOUND, 0, 0 },
+		{ "HTTP/1.1 100\r\n\r\n\r\n", ERR_SYNTAX, 0, 0 },
 		{ "HTTP/1.0 500 No\ncontent-length:\t3 \n\n", ERR_OK, 500, 3 },
 		{ "HTTP/1.0 200 OK\r\nX-Content-Length: 3\r\n\r\n", ERR_OK, 200,
 		  HTTP_MESSAGE_OPEN },
@@ -215,8 +222,8 @@ TEST(the_heads_of_answers)
 		{ "HTTP/1.0 000\r\n\r\n", ERR_SYNTAX, 0, 0 },
 		{ "250\n", ERR_SYNTAX, 0, 0 },
 		{ "HTTP/1.0 200\nContent-Length: -1\n\n", ERR_SYNTAX, 0, 0 },
-		{ "HTTP/1.1 200\nTransfer-Encoding: chunked\n\n", ERR_SYNTAX, 0,
-		  0 },
+		{ "HTTP/1.1 200\nTransfer-Encoding: gzip, chunked\n\n",
+		  ERR_SYNTAX, 0, 0 },
 	};
 	static char endless[HTTP_MESSAGE_HEAD_MAX];
 	struct http_message m;
@@ -234,6 +241,67 @@ TEST(the_heads_of_answers)
 	}
 	assert_int_equal(http_message_parse(endless, sizeof endless, &m),
 			 ERR_TOO_LONG);
+}
+
+/* Feeds the text to the decoder, `step` bytes at a time. */
+static enum err decode_chunks(const char *text, size_t step, struct buf *b)
+{
+	struct http_chunks c = { 0 };
+	enum err e = ERR_NOT_FOUND;
+
+	buf_reset(b);
+	while (*text != '\0' && e == ERR_NOT_FOUND) {
+		size_t n = strnlen(text, step);
+
+		assert_true(b->len - c.end < HTTP_CHUNK_LINE_MAX);
+		buf_add(b, text, n);
+		text += n;
+		e = http_chunks_decode(&c, b);
+	}
+	b->len = c.end;
+	return e;
+}
+
+TEST(chunks_are_decoded_however_they_arrive)
+{
+	static const struct {
+		const char *text;
+		enum err error;
+		const char *data;
+	} rows[] = {
+		{ "0\r\n\r\n", ERR_OK, "" },
+		{ "3\r\ntea\r\n1\r\ns\r\n0\r\n\r\nmore", ERR_OK, "teas" },
+		{ "00A\r\n0123456789\r\n000\r\n", ERR_OK, "0123456789" },
+		{ "5\r\n0\r\n\r\n\r\n0\r\n\r\n", ERR_OK, "0\r\n\r\n" },
+		{ "1 ;a=\"b;c\"\r\nx\r\n0;d\r\nSum: 1\r\n\r\n", ERR_OK, "x" },
+		{ "3\r\nte", ERR_NOT_FOUND, "te" },
+		{ "3\r\ntea\r\n", ERR_NOT_FOUND, "tea" },
+		{ "3\r\ntea\r\n0", ERR_NOT_FOUND, "tea" },
+		{ "ffffffff\r\n0\r\n\r\n", ERR_NOT_FOUND, "0\r\n\r\n" },
+		{ "10000000000000000\r\n\r\n", ERR_SYNTAX, "" },
+		{ "2\r\ntea\r\n0\r\n\r\n", ERR_SYNTAX, "te" },
+		{ "4\r\ntea\r\n0\r\n\r\n", ERR_SYNTAX, "tea\r" },
+		{ "3\r\ntea\r\nHTTP/1.1 500\r\n", ERR_SYNTAX, "tea" },
+		{ "\r\n", ERR_SYNTAX, "" },
+		{ ";a\r\n", ERR_SYNTAX, "" },
+		{ "-0\r\n", ERR_SYNTAX, "" },
+		{ "0x0\r\n", ERR_SYNTAX, "" },
+		{ "0 0\r\n", ERR_SYNTAX, "" },
+	};
+	static char endless[HTTP_CHUNK_LINE_MAX + 1];
+	struct buf b = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		for (size_t step = 1; step <= strlen(rows[i].text); step++) {
+			assert_int_equal(decode_chunks(rows[i].text, step, &b),
+					 rows[i].error);
+			assert_string_equal(buf_said(&b), rows[i].data);
+		}
+	memset(endless, '0', HTTP_CHUNK_LINE_MAX);
+	assert_int_equal(decode_chunks(endless, 7, &b), ERR_SYNTAX);
+	endless[HTTP_CHUNK_LINE_MAX - 1] = '\n';
+	assert_int_equal(decode_chunks(endless, 7, &b), ERR_OK);
+	buf_free(&b);
 }
 
 TEST(the_data_of_a_query_cannot_pose_as_a_header)

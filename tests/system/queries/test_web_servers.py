@@ -1,0 +1,67 @@
+"""The ways in which a web server can end its answer to a query. Real servers are in
+tests/soak/soak_web_servers.py."""
+
+import contextlib
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from journal_host import JournalHost
+from web_office import CUT, office  # noqa: F401
+
+OK = b"HTTP/1.1 200 OK\r\n"
+CHUNKS = b"Transfer-Encoding: Chunked\r\n\r\n"
+TEA = b"2;a=b\r\nte\r\n1\r\na\r\n0\r\nSum: 1\r\n\r\n"
+FULL = 65536
+# An answer, and its data, its stderr, and whether it is truncated
+WHILE_OPEN = [
+    (OK + CHUNKS + TEA, "tea", "", False),
+    (OK + b"Content-Length: 1\r\n" + CHUNKS + TEA, "tea", "", False),
+    (b"HTTP/1.1 100 Continue\r\n\r\n" + OK + b"Content-Length: 3\r\n\r\ntea", "tea", "", False),
+    (b"HTTP/1.1 204 No Content\r\n\r\n", "", "", False),
+    (b"HTTP/1.1 304 Not Modified\r\n" + CHUNKS, "", "HTTP status 304\n", False),
+    (b"HTTP/1.1 404 Not Found\r\n" + CHUNKS + TEA, "tea", "HTTP status 404\n", False),
+    (OK + CHUNKS + b"1\r\nx\r\n" * FULL + b"0\r\n\r\n", "x" * FULL, "", False),
+    (OK + CHUNKS + b"ffffffff\r\n" + b"x" * (FULL + 1), "x" * FULL, "", True),
+    (OK + CHUNKS + b"tea\r\n", "", "the program's answer has a malformed chunk\n", False),
+    (b"HTTP/1.1 102 Busy\r\n\r\n" * 1000, "",
+     "the program gave no valid answer: bad HTTP header\n", False),
+]
+THEN_CLOSED = [
+    (b"", "", "the program gave no answer\n", False),
+    (OK, "", CUT, False),
+    (OK + b"Content-Length: 4\r\n\r\ntea", "", CUT, False),
+    (OK + CHUNKS + b"3\r\ntea\r\n", "", CUT, False),
+    (b"HTTP/1.0 200 OK\n\ntea", "tea", "", False),
+]
+
+
+@pytest.mark.sanitize
+def test_only_a_whole_answer_is_ok_and_a_failure_names_its_cause(office):  # noqa: F811
+    with socket.socket(socket.AF_UNIX) as server, ThreadPoolExecutor(1) as pool:
+        server.bind(office.path)
+        server.listen()
+        server.settimeout(60)
+        for row in WHILE_OPEN + THEN_CLOSED:
+            answer, data, errors, truncated = row
+            asking = pool.submit(office.price)
+            with server.accept()[0] as link:
+                request = link.recv(1000)
+                assert request.startswith(b"POST /price HTTP/1.1\r\n")
+                assert b"\r\nConnection: close\r\n" in request
+                with contextlib.suppress(ConnectionError):  # the daemon may have read enough
+                    link.sendall(answer)
+                if row in THEN_CLOSED:
+                    link.close()
+                got = asking.result()
+            assert (got["result"], got["status"]) == (("failed", 1) if errors else ("ok", 0)), got
+            assert (got["data"], got.get("stderr", ""), got["truncated"]) == (
+                data, errors, truncated)
+
+
+def test_check_warns_of_a_word_after_the_socket(net, seed):
+    host = JournalHost(net, queries__price="unix:/run/office.sock /api/price",
+                       queries__stock='"unix:/run/head office.sock"')
+    done = host.run("check")
+    assert done.returncode == 0 and b"stock" not in done.stderr
+    assert b"[queries] price ignores the words after its socket" in done.stderr
