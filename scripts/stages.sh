@@ -238,6 +238,15 @@ processes() {
 	nothing_left && return $code
 }
 
+# Unpacks Debian's nginx for the tests that need it. Installing the
+# package would start a web server.
+unpack_nginx() {
+	[ ! -x /usr/sbin/nginx ] && [ ! -e build/nginx/usr/sbin/nginx ] || return 0
+	command -v apt-get >/dev/null || return 0
+	(cd "$logs" && apt-get -qq download nginx) &&
+		dpkg-deb -x "$logs"/nginx_*.deb build/nginx || echo 'nginx is not available'
+}
+
 # with_hosts COMMAND...: its tests may make network namespaces. An ordinary user
 # gets that right in a user namespace; where the system allows none, they skip.
 with_hosts() {

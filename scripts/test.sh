@@ -81,15 +81,6 @@ compile_tests() {
 		echo 'failed; the process tests will say why'
 }
 
-# Unpacks Debian's nginx for the test of the documented proxy. Installing the
-# package would start a web server.
-unpack_nginx() {
-	[ ! -x /usr/sbin/nginx ] && [ ! -e build/nginx/usr/sbin/nginx ] || return 0
-	command -v apt-get >/dev/null || return 0
-	(cd "$logs" && apt-get -qq download nginx) &&
-		dpkg-deb -x "$logs"/nginx_*.deb build/nginx || echo 'nginx is not available'
-}
-
 # Sets threaded to the unit test programs that start threads.
 find_threaded() {
 	mapfile -t threaded < <(unit_programs gcc | xargs nm -AD |
@@ -128,8 +119,9 @@ plain_tests() {
 	else
 		stage 'unit tests' unit gcc
 	fi
-	stage 'the page in a browser' with_hosts processes gcc tests/browser "${strict[@]}"
 	stage 'nginx' unpack_nginx
+	PATH=$PATH:$PWD/build/nginx/usr/sbin \
+		stage 'the page in a browser' with_hosts processes gcc tests/browser "${strict[@]}"
 	await 'build all releases'
 	PATH=$PATH:$PWD/build/nginx/usr/sbin \
 		process_tests 'process tests' "$rest" tests/{system,hostile,compat}

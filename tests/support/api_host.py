@@ -3,7 +3,9 @@
 import contextlib
 import http.client
 import json
+import os
 import re
+import shutil
 from pathlib import Path
 
 from journal_host import JournalHost
@@ -12,11 +14,31 @@ from net import SLOW, Patience, free_port, wait_until
 TOKEN = "a-token-for-the-tests"
 AUTH = {"Authorization": f"Bearer {TOKEN}"}
 MESSAGES = "/v1/messages"
+NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 
 
-def examples(language):
-    page = Path(__file__).parents[2] / "docs" / "http.md"
+def examples(language, name="http"):
+    page = Path(__file__).parents[2] / "docs" / f"{name}.md"
     return re.findall(rf"```{language}\n(.*?)```", page.read_text(), re.S)
+
+
+def start_nginx(net, server):
+    """Starts nginx, as one process, with this content of a server block."""
+    paths = "".join(f"{kind}_temp_path {kind};"
+                    for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (net.directory / "nginx.conf").write_text(
+        "daemon off; master_process off; pid nginx.pid; events {}"
+        f"http {{ access_log off; {paths} server {{ {server} }} }}")
+    nginx = net.start([NGINX, "-p", str(net.directory), "-c", "nginx.conf", "-e", "stderr"], "web")
+    wait_until((net.directory / "nginx.pid").exists, 30)
+    return nginx
+
+
+def documented_proxy(net, host, more=""):
+    """Starts nginx with the manual's locations. Returns the process and its address."""
+    locations = examples("nginx")[0].replace("127.0.0.1:9464", host.web).replace("TOKEN", TOKEN)
+    address = f"{net.host}:{free_port(net.host)}"
+    return start_nginx(net, f"listen {address}; {locations} {more}"), address
 
 
 class Stream:

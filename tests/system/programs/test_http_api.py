@@ -9,11 +9,11 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from api_host import AUTH, MESSAGES, TOKEN, ApiHost, Stream, alone, examples, linked
+from api_host import (AUTH, MESSAGES, NGINX, TOKEN, ApiHost, Stream, alone, documented_proxy,
+                      examples, linked)
 from journal_host import JournalHost, numbered
-from net import free_port, holds, wait_until
+from net import holds, wait_until
 
-NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 PAYLOADS = [b"a\n\nb\r\n\r\n", b"data: x\n\nid: 7\n", bytes(range(256)), b"", b"\xff" * 65536]
 REFUSALS = [
     (401, "no token", "GET", MESSAGES, None, {}),
@@ -92,6 +92,21 @@ def test_a_stream_resumes_after_a_crash(net):
         assert [second.next()["data"] for _ in range(2)] == ["before", "after"]
     with host.stream(last_id="unknown") as third:
         assert third.next()["event"] == "missed"
+
+
+def test_a_parameter_resumes_a_stream_unless_the_header_does(net):
+    def first(parameter, header=""):
+        with host.stream(f"?last_event_id={parameter}", header) as stream:
+            event = stream.next()
+        return event.get("data") or event["event"], stream.last_id
+    host = alone(net)
+    for text in "abc":
+        host.post(text)
+    a, after_a = first("")
+    b, after_b = first(after_a)
+    assert (a, b, first(after_a, after_b)[0]) == ("a", "b", "c")
+    too_long = after_a.rpartition(":")[0] + ":" + "0" * 500 + "x"
+    assert first(too_long)[0] == first("", too_long)[0] == "missed"
 
 
 def test_a_stream_without_any_message_resumes_at_a_daemon_that_skips_history(net):
@@ -198,20 +213,21 @@ def test_the_documented_requests_for_values(net):
 
 @pytest.mark.slow
 @pytest.mark.skipif(not NGINX, reason="nginx is not installed")
-def test_the_documented_proxy_adds_the_token_and_only_reads(net):
+def test_the_documented_proxy_only_reads_and_lets_a_browser_retry(net):
     host = alone(net)
     host.post("hello")
-    location = examples("nginx")[0].replace("127.0.0.1:9464", host.web).replace("TOKEN", TOKEN)
-    host.web = f"{net.host}:{free_port(net.host)}"
-    paths = "".join(f"{kind}_temp_path {kind};"
-                    for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    (net.directory / "nginx.conf").write_text(
-        "daemon off; master_process off; pid nginx.pid; events {}"
-        f"http {{ access_log off; {paths} server {{ listen {host.web}; {location} }} }}")
-    proxy = net.start([NGINX, "-p", str(net.directory), "-c", "nginx.conf", "-e", "stderr"], "web")
-    wait_until((net.directory / "nginx.pid").exists, 30)
-    with host.request("GET", MESSAGES, None, {}) as response:
-        assert Stream(response).next()["data"] == "hello"
-    with host.request("POST", MESSAGES, "x", {}) as response:
-        assert response.status == 403
+    proxy, host.web = documented_proxy(net, host)
+    browser = {"Accept": "text/event-stream"}
+
+    def answer(method, path, headers):
+        with host.request(method, path, None, headers) as response:
+            return response.status, response.getheader("Content-Type"), response.read()
+    for headers in {}, browser:
+        with host.request("GET", MESSAGES, None, headers) as response:
+            assert Stream(response).next()["data"] == "hello"
+        assert answer("POST", MESSAGES, headers)[0] == 403
+        assert answer("GET", "/v1/other", headers)[:2] == (404, "application/json")
+    host.down()
+    assert answer("GET", MESSAGES, browser) == (200, "text/event-stream", b"retry: 1000\n")
+    assert answer("GET", "/v1/members", {})[0] == 502
     assert proxy.ends(seconds=20) == 0

@@ -11,6 +11,7 @@
 
 struct parameters {
 	char filter[TOPIC_FILTER_MAX];
+	const char *last_id; /* points into the request; or NULL */
 	bool catch_up;
 };
 
@@ -96,8 +97,12 @@ static const char *read_parameter(void *ctx, const char *name,
 
 	if (strcmp(name, "topic") == 0)
 		return topic_filter_add(p->filter, value);
+	if (strcmp(name, "last_event_id") == 0) {
+		p->last_id = value;
+		return NULL;
+	}
 	if (strcmp(name, "catch_up") != 0)
-		return "the parameters are topic and catch_up";
+		return "the parameters are topic, catch_up and last_event_id";
 	p->catch_up = strcmp(value, "yes") == 0;
 	return p->catch_up || strcmp(value, "no") == 0
 		       ? NULL
@@ -111,6 +116,9 @@ void api_subscribe(struct api *api, const struct http_request *q,
 	const char *fault = http_each_argument(q, read_parameter, &p);
 	const char *id = q->last_event_id;
 
+	/* A browser reconnects to the same URL, with a newer header. */
+	if (id == NULL || *id == '\0')
+		id = p.last_id;
 	if (fault != NULL)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
 	else if (!api_takes_stream(api, q))
