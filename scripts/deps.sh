@@ -9,7 +9,7 @@
 #            the linters, curl, jq, git, age, openssl, zsh, mkfs.btrfs; on Debian
 #            musl-gcc, a browser, node, locales, dpkg-dev
 #   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4 and XFS;
-#            on Debian debootstrap
+#            on Debian debootstrap, gunicorn, uvicorn
 #   --bench  also what scripts/bench.sh cannot do without: python3
 #   --lint   also what scripts/lint.sh needs: clang-tidy, shellcheck, flake8, mypy
 #            and eslint, and the headers of cmocka, for the unit tests
@@ -90,6 +90,9 @@ venv          python3-venv                python3                  python3      
 mkfs.ext4     e2fsprogs                   e2fsprogs                e2fsprogs               e2fsprogs
 mkfs.xfs      xfsprogs                    xfsprogs                 xfsprogs                xfsprogs
 debootstrap   debootstrap                 -                        -                       -
+gunicorn      gunicorn                    -                        -                       -
+uvicorn       uvicorn                     -                        -                       -
+httptools     python3-httptools           -                        -                       -
 '
 
 say() { printf 'deps: %s\n' "$*" >&2; }
@@ -121,8 +124,8 @@ have() {
 			"${cc[@]}" -E - >/dev/null 2>&1 ;;
 	pytest | pytest-xdist) test_python >/dev/null ;;
 	llvm-cov) command -v "$(clang -print-prog-name=llvm-cov 2>/dev/null)" >/dev/null ;;
-	selenium) ! command -v apt-get >/dev/null ||
-		/usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
+	selenium | gunicorn | uvicorn | httptools) ! command -v apt-get >/dev/null ||
+		/usr/bin/python3 -c "import $1" 2>/dev/null ;;
 	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
 	age | clang | clang-tidy | curl | git | ip | jq | mandoc | mkfs.* | nft | python3 | \

@@ -21,6 +21,7 @@
 #   years       a network that is five years old, compared with a new one
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
+#   web-servers gunicorn, uvicorn, Node and nginx answer queries, and die meanwhile
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all quick process tests on a build with these sanitizers
@@ -40,7 +41,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days lines distance years released pip asan tsan torture faults fuzzing
-	senders sales values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
+	senders sales values files disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -182,6 +183,13 @@ routers() {
 http() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the HTTP API' processes gcc tests/soak/soak_http.py -rfEsP
+}
+
+web-servers() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'nginx' unpack_nginx
+	PATH=$PATH:$PWD/build/nginx/usr/sbin \
+		stage 'real web servers' processes gcc tests/soak/soak_web_servers.py -rfEsP
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs
