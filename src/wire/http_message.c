@@ -92,10 +92,6 @@ enum err http_message_parse(const char *text, size_t n, struct http_message *m)
 			*m = empty;
 			start = at;
 		} else {
-			if (m->status == 204 || m->status == 304) {
-				m->chunked = false;
-				m->body_bytes = 0;
-			}
 			m->head_bytes = at;
 			return ERR_OK;
 		}
@@ -174,6 +170,6 @@ void http_message_add_query(struct buf *out, const char *name, const char *from,
 
 void http_message_add_answer(struct buf *out, bool ok, struct bytes data)
 {
-	buf_fmt(out, "HTTP/1.0 %s\r\n", ok ? "200 OK" : "500 Failed");
+	buf_str(out, ok ? "HTTP/1.0 200 OK\r\n" : HTTP_MESSAGE_FAILED);
 	add_body(out, data);
 }

@@ -8,6 +8,8 @@
 #define HTTP_MESSAGE_HEAD_MAX 16384
 #define HTTP_CHUNK_LINE_MAX 4096   /* a size with its extensions */
 #define HTTP_MESSAGE_OPEN SIZE_MAX /* the body ends with the connection */
+/* How the library begins a failure. Its program has chosen no HTTP status. */
+#define HTTP_MESSAGE_FAILED "HTTP/1.0 500 Failed\r\n"
 
 /* The texts point into the message. */
 struct http_message {

@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 
 import pytest
 from api_host import TOKEN, ApiHost
@@ -75,6 +76,8 @@ def test_no_number_is_published_after_one_that_is_invalid(shop, seedpeer):
     async def use(peer):
         behind = ["BlockingIOError"] * 2
         assert await kinds(sell(peer, 1, data=7), sell(peer, 2), sell(peer, 3)) == \
+            ["TypeError", *behind]
+        assert await kinds(sell(peer, 1, timeout="5"), sell(peer, 2), sell(peer, 3)) == \
             ["TypeError", *behind]
         assert await kinds(sell(peer, 1), sell(peer, 2, data=bytes(2 << 20)), sell(peer, 3),
                            sell(peer, 4), sell(peer, 1, "other")) == \
@@ -151,6 +154,16 @@ def test_the_timeout_goes_on_after_the_turn_and_the_default_begins_there(shop, s
     assert limits[0] < T - 0.7 and limits[1] is None
 
 
+def test_a_subclass_keeps_its_own_names(shop, seedpeer):
+    class Till(seedpeer.AsyncPeer):
+        _queue = _timed = None
+
+    async def use():
+        async with await Till.open({"wait": T, "receive": False}) as till:
+            assert await till.confirm(await till.publish("tea", timeout=Decimal(T)))
+    asyncio.run(use())
+
+
 # --- restarts ---
 
 def requests_read(host):
@@ -187,6 +200,19 @@ def test_calls_that_have_changed_nothing_go_to_the_next_daemon(net, seedpeer, mo
             assert query.result()
         else:  # only the daemon knew that it had not sent it
             assert isinstance(query.exception(), TimeoutError)
+
+
+def test_the_receipts_so_far_are_returned_if_no_daemon_comes(shop, seedpeer):
+    office = machine(shop.net, "office")
+    shop.wait_status(neighbors=1)
+    with ThreadPoolExecutor() as pool, seedpeer.Peer({"wait": T, "receive": False}) as peer:
+        sent = peer.publish("tea")
+        office.process.send_signal(signal.SIGSTOP)
+        call = pool.submit(peer.confirm, sent, timeout=5)
+        wait_until(lambda: requests_read(shop) == 1 or call.done())
+        shop.down()
+        assert not call.result().ok
+    office.process.send_signal(signal.SIGCONT)
 
 
 def test_a_publish_that_waits_for_a_neighbor_goes_to_the_next_daemon(net, seedpeer, monkeypatch):
