@@ -2,7 +2,7 @@
 
 import pytest
 from fixtures import preloaded
-from journal_host import JournalHost, bulk, single
+from journal_host import JournalHost, bulk, numbered, overwrite, single
 from net import wait_until
 from value_host import ValueHost
 
@@ -98,12 +98,18 @@ def test_a_file_without_a_log_beside_it_is_written(net, change):
     assert host.up().lookup("ab") == {"a": "1", "b": "2"}
 
 
-def test_numbered_messages_and_the_log_of_a_linked_journal(net, seedpeer, monkeypatch):
+def with_linked_journal(net):
+    """Returns a stopped machine, and the directory that its journal is in."""
     host = single(net)
     host.down()
     elsewhere = host.directory / "elsewhere"
     elsewhere.mkdir()
     host.journal.symlink_to(host.journal.rename(elsewhere / host.journal.name))
+    return host, elsewhere
+
+
+def test_numbered_messages_and_the_log_of_a_linked_journal(net, seedpeer, monkeypatch):
+    host, elsewhere = with_linked_journal(net)
     monkeypatch.chdir(host.up().directory)
     with seedpeer.Peer({"wait": 60, "receive": False}) as peer:
         peer.publish("tea", sender="till", number=1)
@@ -116,3 +122,23 @@ def test_numbered_messages_and_the_log_of_a_linked_journal(net, seedpeer, monkey
         host.wait_status(journal="ok")
     host.process.kill()
     host.up().expect(["tea", "cake"])
+
+
+def test_a_linked_journal_that_is_read_only_is_read_with_its_log(net):
+    host, _ = with_linked_journal(net)
+    host.up().send(["tea"])
+    host.process.kill()
+    with host.read_only():
+        host.up().expect(["tea"])
+        host.process.kill()
+
+
+def test_damage_to_the_log_of_a_linked_journal_is_noticed(net):
+    host, elsewhere = with_linked_journal(net)
+    host.up()
+    for line in numbered("tea", 5):
+        host.send([line])
+    host.process.kill()
+    log = elsewhere / "messages.db-wal"
+    overwrite(log, log.read_bytes().index(b"tea1"), b"cake")
+    host.up().process.wait_log("-wal file is damaged")

@@ -62,6 +62,9 @@ def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
     done = host.run("receive", "--wait=0.2")
     assert (done.returncode, done.stdout) == (0, b"sale\n")
     assert b"has no neighbor, so messages may be missing" in done.stderr
+    host.restart()  # the seed now lists it alone, but it knows the shop
+    host.send(["refund"])
+    assert b"has no neighbor" in host.run("receive", "--wait=0.2").stderr
 
 
 def test_receive_does_not_warn_on_the_only_machine(net):

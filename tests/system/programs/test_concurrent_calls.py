@@ -164,6 +164,19 @@ def test_a_subclass_keeps_its_own_names(shop, seedpeer):
     asyncio.run(use())
 
 
+def test_the_calls_of_a_paused_loop_do_not_hold_up_another_loop(shop, seedpeer):
+    async def begin():
+        calls = [asyncio.ensure_future(peer.last_number("till")) for _ in range(16)]
+        await asyncio.sleep(0)
+        return calls
+    peer = seedpeer.AsyncPeer({"wait": T, "receive": False})
+    with contextlib.closing(asyncio.new_event_loop()) as paused:
+        calls = paused.run_until_complete(begin())
+        assert asyncio.run(peer.publish("tea", timeout=T / 2))
+        assert paused.run_until_complete(kinds(*calls)) == ["int"] * 16
+    asyncio.run(peer.close())
+
+
 # --- restarts ---
 
 def requests_read(host):
@@ -213,6 +226,24 @@ def test_the_receipts_so_far_are_returned_if_no_daemon_comes(shop, seedpeer):
         shop.down()
         assert not call.result().ok
     office.process.send_signal(signal.SIGCONT)
+
+
+def test_last_number_goes_to_the_next_daemon_if_its_answer_is_lost(net, seedpeer, monkeypatch):
+    net.start_seeds(1)
+    shop = machine(net, "shop", faulty_disk=True)
+    monkeypatch.chdir(shop.directory)
+    stall = shop.journal.with_name("sender-till.log.stall")
+    with ThreadPoolExecutor() as pool, seedpeer.Peer({"wait": T, "receive": False}) as peer:
+        peer.publish("tea", sender="till", number=1)
+        stall.touch()
+        pool.submit(peer.publish, "cake", sender="till", number=2)
+        shop.wait_status(published=2)
+        last = pool.submit(peer.last_number, "till")  # waits for that publish
+        wait_until(lambda: requests_read(shop) == 2)
+        shop.process.kill()
+        stall.unlink()
+        shop.up()
+        assert last.result() in (1, 2)
 
 
 def test_a_publish_that_waits_for_a_neighbor_goes_to_the_next_daemon(net, seedpeer, monkeypatch):
@@ -309,8 +340,8 @@ def test_async_queries_wait_for_their_turn_and_for_a_place(shop, mute, seedpeer)
     async def use(peer):
         with pytest.raises(BlockingIOError, match="already serving 64"):
             await peer.query("ping", timeout=0.2)
-        calls = [asyncio.ensure_future(peer.query("ping", machine="shop", timeout=T))
-                 for _ in range(150)]
+        calls = [asyncio.ensure_future(peer.query("ping", machine="shop", timeout=timeout))
+                 for timeout in [None] + [T] * 150]
         await asyncio.sleep(0.3)
         assert not any(call.done() for call in calls)
         stack.close()

@@ -31,6 +31,7 @@ THEN_CLOSED = [
     (OK, "", CUT, False),
     (OK + b"Content-Length: 4\r\n\r\ntea", "", CUT, False),
     (OK + CHUNKS + b"3\r\ntea\r\n", "", CUT, False),
+    (OK + CHUNKS + b"ffffffff\r\n" + b"x" * FULL, "", CUT, False),
     (b"HTTP/1.0 200 OK\n\ntea", "tea", "", False),
     (b"HTTP/1.0 500 Failed\r\n\r\nno tea", "no tea", None, False),  # as the library fails
 ]
