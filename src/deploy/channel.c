@@ -70,11 +70,12 @@ bool channel_receive(int channel, struct reply *reply, int *fd)
 	return true;
 }
 
-void channel_send_answer(int socket, enum verdict result, const char *body)
+void channel_send_status(int socket, enum verdict result, int status,
+			 const char *body)
 {
 	struct buf answer = { 0 };
 
-	answer_begin(result, 0, 0, &answer);
+	answer_begin(result, status, 0, &answer);
 	buf_str(&answer, body);
 	send(socket, allocated((char *)buf_text(&answer)), answer.len,
 	     MSG_NOSIGNAL);

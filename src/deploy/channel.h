@@ -56,7 +56,14 @@ FILE *channel_reader(int *fd);
 /* Sends a reply, with a descriptor unless that is -1. */
 bool channel_reply(int channel, const struct reply *reply, int fd);
 bool channel_receive(int channel, struct reply *reply, int *fd);
-/* Sends the answer to a question, without a status. */
-void channel_send_answer(int socket, enum verdict result, const char *body);
+/* Sends the answer to a question. */
+void channel_send_status(int socket, enum verdict result, int status,
+			 const char *body);
+
+static inline void channel_send_answer(int socket, enum verdict result,
+				       const char *body)
+{
+	channel_send_status(socket, result, 0, body);
+}
 
 #endif

@@ -336,8 +336,10 @@ static int show_faults(void *ctx, const struct prompt_request *q, struct buf *b)
 	if (c == NULL)
 		return prompt_fail(b, EXIT_FAILED, err_text(ERR_NOMEM));
 	*c = *me->config;
-	doctor_faults(c, &self.addr, is_same_word("seeds", q->text, q->bytes),
-		      b);
+	doctor_faults(c, &self.addr,
+		      is_same_word("releases", q->text, q->bytes) ? me->content
+								  : NULL,
+		      is_same_word("seeds", q->text, q->bytes), b);
 	free(c);
 	return EXIT_DONE;
 }

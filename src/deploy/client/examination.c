@@ -22,7 +22,10 @@ static void take_targets(struct examination *e)
 		e->since_ms = clock_ms();
 		if (!answer_parse(buf_said(&e->targets), &a)) {
 			examination_end(e);
-		} else if (a.result != VERDICT_TIMEOUT) {
+			return;
+		}
+		e->has_targets = a.status != 0;
+		if (a.result != VERDICT_TIMEOUT) {
 			files_close(e->socket);
 			e->socket = -1;
 		}
@@ -35,7 +38,10 @@ static void take_faults(struct examination *e, seedpeer *p)
 {
 	if (e->task == NULL) {
 		if (e->faults == NULL && e->targets.len > 0)
-			seedpeer_begin(p, SEEDPEER_ASK, "faults", -1, &e->task);
+			seedpeer_begin(p, SEEDPEER_ASK,
+				       e->has_targets ? "faults releases"
+						      : "faults",
+				       -1, &e->task);
 	} else if (poll(&(struct pollfd){ seedpeer_task_fd(e->task), POLLIN,
 					  0 },
 			1, 0) == 1) {

@@ -12,6 +12,7 @@ struct examination {
 	int socket;         /* of the root process; -1 after its final answer */
 	struct buf targets; /* its latest answer */
 	int64_t since_ms;   /* of that */
+	bool has_targets;   /* as the status of that answer says */
 	seedpeer_task *task;
 	char *faults; /* the task's result, or NULL */
 };

@@ -53,6 +53,13 @@ bool decide_disk_fault(int error)
 	       error == EIO;
 }
 
+bool decide_names_disk_fault(const char *output)
+{
+	return text_match("(No space left on device|Disk quota exceeded|"
+			  "Read-only file system|Input/output error)",
+			  output) >= 0;
+}
+
 static bool overlap(const struct installation *a, const struct installation *b)
 {
 	return a->release.content.size > 0 && b->release.content.size > 0 &&

@@ -47,6 +47,9 @@ enum outcome decide_admission(const struct release *r,
 			      const struct evidence *e, uint64_t *blame);
 /* Returns whether this errno means that a disk is full or failing. */
 bool decide_disk_fault(int error);
+/* The same for a step's output: only the step knows all the disks that it uses,
+ * and how much room it needs. */
+bool decide_names_disk_fault(const char *output);
 /* Checks that the attempt's path overlaps no other target in the list. */
 bool decide_overlap(const struct record *r, const struct record *list);
 /* Returns whether the attempt replaces content that this target installed. */

@@ -40,7 +40,7 @@ static void send_answer(const struct examiner *x, enum verdict result,
 
 	if (poll(fds, 2, 0) > 0)
 		_exit(EXIT_FAILURE);
-	channel_send_answer(x->socket, result, body);
+	channel_send_status(x->socket, result, x->has_targets, body);
 }
 
 /* Sends the answer that holds if the target's `health` never ends. */
@@ -88,7 +88,7 @@ static void list_installations(const struct records *all, struct buf *found)
 	}
 }
 
-void examine_targets(const struct examiner *x)
+void examine_targets(struct examiner *x)
 {
 	static struct records all;
 	int64_t start_ms = clock_ms();
@@ -102,6 +102,8 @@ void examine_targets(const struct examiner *x)
 		send_answer(x, VERDICT_UNKNOWN, error_text());
 		return;
 	}
+	for (const struct record *r = all.first; r != NULL; r = r->next)
+		x->has_targets |= r->installed.release.content.size > 0;
 	list_installations(&all, &found);
 	harmless = found.len;
 	for (const struct record *r = all.first; r != NULL; r = r->next) {

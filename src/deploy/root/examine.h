@@ -13,11 +13,12 @@ struct examiner {
 	int stop_fd; /* a signalfd for SIGTERM */
 	const char *config, *state;
 	uint64_t output_max;
+	bool has_targets; /* it sets this, as the status of its answers */
 };
 
 /* Sends answers to the socket: a provisional one before each `health`, and then
  * the final one. It ends `health` and exits with 1 when the other end closes,
  * and when an installation advances, because that could falsify a finding. */
-void examine_targets(const struct examiner *x);
+void examine_targets(struct examiner *x);
 
 #endif

@@ -176,7 +176,8 @@ static void start_examination(struct responder *r, const struct job *j)
 		return;
 	prctl(PR_SET_PDEATHSIG, SIGTERM);
 	examine_targets(&(struct examiner){ STDIN_FILENO, r->stop_fd, r->config,
-					    r->state, j->question.output_max });
+					    r->state, j->question.output_max,
+					    false });
 	_exit(EXIT_SUCCESS);
 }
 

@@ -333,6 +333,21 @@ int catalog_reserve(struct content *c, uint64_t bytes)
 	return 0;
 }
 
+int content_check_room(struct content *c)
+{
+	uint64_t spare = 0, footprint = 0;
+	int error;
+
+	catalog_lock(c);
+	for (struct blob *b = c->blobs; b != NULL; b = b->next) {
+		spare += b->keys == 0 ? b->charged : 0;
+		footprint += b->keys == 0 ? blob_footprint(b) : 0;
+	}
+	error = check_room(c, 1, spare, footprint);
+	mutex_unlock(&c->mu);
+	return error;
+}
+
 void catalog_limit_spare(struct content *c, uint64_t spare, uint64_t leaving)
 {
 	uint64_t quota = c->me->config->store.files_quota + leaving;

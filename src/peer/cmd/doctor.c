@@ -1,5 +1,6 @@
 #include "peer/cmd/doctor.h"
 
+#include "engine/content/content.h"
 #include "base/commands.h"
 #include "core/node.h"
 #include "io/net/interfaces.h"
@@ -680,11 +681,16 @@ static void look_at_seed_faults(struct doctor *d, bool all)
 }
 
 void doctor_faults(const struct config *c, const struct addr *self,
-		   bool all_seeds, struct buf *out)
+		   struct content *releases, bool all_seeds, struct buf *out)
 {
 	struct doctor d = { c, .findings = { .json = true, .faults = true } };
+	int error = releases != NULL ? content_check_room(releases) : 0;
 
 	d.self.addr = *self;
+	if (error != 0)
+		findings_add(&d.findings, FINDING_WRONG, "disk", "make room",
+			     "no release can be installed: %s",
+			     content_error_text(error));
 	if (!all_seeds)
 		doctor_look_at_host(&d.findings, c, NULL);
 	if (look_at_key(&d))

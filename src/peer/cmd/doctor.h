@@ -25,6 +25,8 @@ enum finding {
 };
 
 /* Zero-initialize it but for json. */
+struct content;
+
 struct findings {
 	bool json;
 	bool faults;      /* only what is wrong, once for each cure */
@@ -52,9 +54,9 @@ int doctor_report(const struct config *c, const char *config_path, bool json,
 
 /* Adds as JSON what is wrong with this machine, its own seeds and the names of
  * all seeds; or with `all_seeds` only the seeds that do not answer. It dials no
- * member. Any thread. */
+ * member. Unless `releases` is NULL, that must have room for one. Any thread. */
 void doctor_faults(const struct config *c, const struct addr *self,
-		   bool all_seeds, struct buf *out);
+		   struct content *releases, bool all_seeds, struct buf *out);
 
 /* Of that the part about this host. */
 void doctor_look_at_host(struct findings *f, const struct config *c,

@@ -66,6 +66,26 @@ def test_each_check_finds_what_is_wrong_now(net):
         "seedpeer_deploy_fine_machines 0"]
 
 
+def test_no_room_for_a_release_is_a_problem_only_with_targets(net):
+    def fill(free):
+        junk.write_bytes(b"")
+        junk.write_bytes(bytes(shutil.disk_usage(disk).free - free))
+    fleet = Solo(net)
+    fleet.first.down()
+    disk = fleet.first.up_on_tmpfs(80)
+    junk = disk / "junk"
+    assert fleet.first.run("upload", "config.ini").returncode == 0
+    fleet.first.wait_agent(fleet.first)
+    fill(7 << 20)
+    assert problems(fleet) == []
+    fill(9 << 20)
+    fleet.applies(fleet.target("app"), "1")
+    assert problems(fleet) == []
+    fill(7 << 20)
+    assert problems(fleet) == ["a wrong"]
+    assert fleet.first.diagnosis("disk") == []
+
+
 def test_health_of_a_revoked_signer_does_not_run_and_a_failure_shows(net):
     fleet = Solo(net)
     fleet.applies(fleet.target("app", health=fleet.note("health")), "1")
@@ -73,6 +93,15 @@ def test_health_of_a_revoked_signer_does_not_run_and_a_failure_shows(net):
     fleet.signers.write_text(f"* {public(fleet.new_key('bob'))}")
     assert problems(fleet) == ["a db failed", "a app revoked"]
     assert fleet.notes() == "health"
+
+
+def test_neither_health_nor_a_command_inherits_the_socket_of_systemd(net):
+    fleet, test = Solo(net), '[ -z "$NOTIFY_SOCKET" ]'
+    fleet.first.stop_agent()
+    fleet.first.start_agent(env={"NOTIFY_SOCKET": str(fleet.work / "notify")})
+    fleet.applies(fleet.target("app", health=test), "1")
+    assert problems(fleet) == []
+    assert fleet.first.deploy("run", test, "--all", "--sign", fleet.key).returncode == 0
 
 
 def test_checks_that_wait_share_the_next_examination_after_a_rest(net):

@@ -103,7 +103,7 @@ def test_the_trial_passes_over_a_machine_that_cannot_store_the_content(net):
         assert outcome.expect("1 failed applied applied")["a"]["error"].startswith("content: ")
 
 
-def test_a_full_disk_is_measured_and_not_read_from_the_error(net):
+def test_a_full_disk_is_read_from_the_error_and_also_measured(net):
     fleet = OperatedFleet(net, "a", "b")
     a, disk = fleet.first, fleet.work / "disk"
     disk.mkdir()
@@ -111,7 +111,8 @@ def test_a_full_disk_is_measured_and_not_read_from_the_error(net):
     def push(prepare):
         target = fleet.target("app", path=disk / "app", prepare=prepare)
         return fleet.release("1", target=target)
-    push("echo No space left on device; false").expect("1 failed skipped")
+    push("echo No such file; false").expect("1 failed skipped")
+    push("[ $MACHINE != a ] || LC_ALL=C cat /bin/sh > /dev/full").expect("1 failed applied")
     tmp = f"; mount --rbind {net.directory} {net.directory}; mount --rbind /tmp /tmp"
     for options, more, step in (("size=1m", "", "prepare"), ("ro", "", "path"),
                                 ("rw", f"{tmp}; mount -o remount,bind,ro /tmp", "prepare")):

@@ -103,7 +103,12 @@ TEST(only_a_full_or_failing_disk_is_a_disk_fault)
 	for (size_t i = 0; i < COUNT_OF(faults); i++) {
 		assert_true(decide_disk_fault(faults[i]));
 		assert_false(decide_disk_fault(others[i]));
+		assert_false(decide_names_disk_fault(strerror(others[i])));
 	}
+	assert_true(decide_names_disk_fault("cp: x: No space left on device"));
+	assert_true(decide_names_disk_fault("Disk quota exceeded\\nfailed"));
+	assert_true(decide_names_disk_fault("[Errno 30] Read-only file system"));
+	assert_true(decide_names_disk_fault("tar: Input/output error"));
 }
 
 TEST_WITH(the_latest_final_failures_are_remembered, same_again, NULL)

@@ -160,10 +160,10 @@ TEST(a_check_examines_every_installed_target)
 	assert_int_equal(waitpid(r.examiner, NULL, 0), r.examiner);
 	assert_string_equal(
 		provisional.text,
-		"timeout 0 0\nbusy installing 7\napp edited \ndb" RUNNING);
+		"timeout 1 0\nbusy installing 7\napp edited \ndb" RUNNING);
 	assert_string_equal(
 		final.text,
-		ACCEPTED "busy installing 7\napp edited \ndb unhealthy down\n");
+		"ok 1 0\nbusy installing 7\napp edited \ndb unhealthy down\n");
 }
 
 static struct record hung = { .name = "app",
@@ -218,7 +218,7 @@ TEST(a_replaced_record_ends_the_examination)
 	FORMAT(to, "%s/app.state", folder);
 	records = &hung;
 	fd = respond(&r, CHECK);
-	assert_string_equal(receive(fd).text, "timeout 0 0\napp" RUNNING);
+	assert_string_equal(receive(fd).text, "timeout 1 0\napp" RUNNING);
 	assert_int_equal(mkdir(from, 0700), 0);
 	assert_int_equal(rename(from, to), 0);
 	assert_string_equal(receive(fd).text, "");
