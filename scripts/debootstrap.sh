@@ -4,7 +4,8 @@
 #
 # usage: scripts/debootstrap.sh CODENAME PACKAGE[,PACKAGE...] ROOT
 # environment: SEEDPEER_BASES, a directory that keeps an untouched copy of each
-# installation, so that the next one takes seconds
+# installation, so that the next one takes seconds; SEEDPEER_ARCH, an architecture
+# that this processor runs, such as i386 (the host's)
 #
 # Needs root and debootstrap. exit status: 0 done, 1 failed, 2 wrong usage.
 set -euo pipefail
@@ -16,6 +17,7 @@ if [ $# != 3 ]; then
 	exit 2
 fi
 codename=$1 packages=$2 root=$3
+arch=${SEEDPEER_ARCH:-$(dpkg --print-architecture)}
 
 host_mirror() {
 	. /etc/os-release
@@ -29,7 +31,7 @@ host_mirror() {
 install_in() {
 	rm -rf "$1.new"
 	mkdir -p "$1.new"
-	if ! debootstrap --variant=minbase --include="$packages" \
+	if ! debootstrap --variant=minbase --arch="$arch" --include="$packages" \
 		"$codename" "$1.new" "$(host_mirror)" >"$1.log"; then
 		tail "$1.log" >&2
 		echo "debootstrap.sh: cannot install $codename" >&2
@@ -43,7 +45,7 @@ rm -rf "$root"
 if [ -z "${SEEDPEER_BASES-}" ]; then
 	install_in "$root"
 else
-	base=$SEEDPEER_BASES/$codename-$(cksum <<<"$packages" | cut -d' ' -f1)
+	base=$SEEDPEER_BASES/$codename-$arch-$(cksum <<<"$packages" | cut -d' ' -f1)
 	[ -d "$base" ] || install_in "$base"
 	cp -a "$base" "$root"
 fi
