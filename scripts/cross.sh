@@ -4,7 +4,7 @@
 # build/cross/ARCH/root. It changes neither dpkg's architectures nor binfmt.
 #
 # usage: scripts/cross.sh                  the packages for arm64 and armhf, into build/packages
-#        scripts/cross.sh ARCH COMMAND...  runs COMMAND with the variables for arm64 or armhf:
+#        scripts/cross.sh ARCH COMMAND...  runs COMMAND with the variables for arm64, armhf or i386:
 #                                          CC, AR, those of pkg-config, and QEMU_LD_PREFIX
 #   scripts/cross.sh arm64 make BUILD=build/arm64 BIN=build/arm64/bin
 #   scripts/cross.sh arm64 qemu-aarch64 build/arm64/bin/peer --version
@@ -17,7 +17,7 @@ PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin # dpkg insists on them
 script=$(readlink -f "${BASH_SOURCE[0]}")
 top=${script%/*/*}
 build=${BUILD:-build}
-declare -A TRIPLETS=([arm64]=aarch64-linux-gnu [armhf]=arm-linux-gnueabihf)
+declare -A TRIPLETS=([arm64]=aarch64-linux-gnu [armhf]=arm-linux-gnueabihf [i386]=i686-linux-gnu)
 LIBRARIES=(libc6-dev libatomic1 libssl-dev uthash-dev
 	lib{cjson,inih,sodium,microhttpd,sqlite3,zstd,xxhash,edit,cmocka}-dev)
 
@@ -82,6 +82,7 @@ make_sysroot() {
 # run ARCH COMMAND...
 run() {
 	local triplet=${TRIPLETS[$1]} root
+	local multiarch=${triplet/i686/i386}
 	root=$(cd "$top" && realpath -m "$build/cross/$1/root")
 	[[ $root != *[[:space:]]* ]] || die "CC cannot name a path with spaces; set BUILD to another directory"
 	install_tools "$triplet"
@@ -91,7 +92,7 @@ run() {
 		[ -d "$root" ] || make_sysroot "$1" "$root"
 	} 9>"$root.lock"
 	CC="$triplet-gcc --sysroot=$root" AR=$triplet-ar QEMU_LD_PREFIX=$root PKG_CONFIG_SYSROOT_DIR=$root \
-		PKG_CONFIG_PATH='' PKG_CONFIG_LIBDIR=$root/usr/lib/$triplet/pkgconfig:$root/usr/share/pkgconfig \
+		PKG_CONFIG_PATH='' PKG_CONFIG_LIBDIR=$root/usr/lib/$multiarch/pkgconfig:$root/usr/share/pkgconfig \
 		exec "${@:2}"
 }
 
@@ -103,13 +104,13 @@ build_packages() {
 	# A push of the folder needs exactly one package for each architecture.
 	find "$build/packages" -maxdepth 1 -name '*.deb' ! -name "*_${version}_*" -delete
 	for arch in arm64 armhf; do
-		BUILD=$build "$script" $arch env BUILD="$build/cross/$arch" \
+		BUILD=$build "$script" $arch env -u SEEDPEER_BIN BUILD="$build/cross/$arch" \
 			packaging/debian/build.sh "$version" "$build/packages"
 	done
 }
 
-if [ $# = 1 ] || [[ $# != 0 && $1 != arm64 && $1 != armhf ]]; then
-	echo 'usage: scripts/cross.sh [arm64|armhf COMMAND...]' >&2
+if [ $# = 1 ] || [[ $# != 0 && $1 != arm64 && $1 != armhf && $1 != i386 ]]; then
+	echo 'usage: scripts/cross.sh [arm64|armhf|i386 COMMAND...]' >&2
 	exit 2
 fi
 command -v apt-get >/dev/null || die 'this needs Debian and its apt-get'
