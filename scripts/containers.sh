@@ -7,6 +7,7 @@ NETWORK=${NETWORK-cloud} # or lan, where ADDRESSES are on the interfaces
 declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4
 	[shop17]=192.0.2.17 [shop18]=192.0.2.18 [shop19]=192.0.2.19)
 declare -A BRIDGES=()    # br0 unless the host is behind a router
+declare -A BASES=()      # the directory in WORK that a host is copied from, if not base
 HOSTS=()                 # those that are running
 declare -A containers=() # the pid of systemd-nspawn for each host
 bridge=
@@ -41,19 +42,21 @@ on_all() {
 	done
 }
 
+# install_base DIRECTORY: for SEEDPEER_ARCH, if that is set.
 install_base() {
-	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
+	local base=$WORK/$1 packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
 	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0,libzstd1
 	packages+=,nginx,polkitd,libpam-systemd,openssl,age,sudo,ca-certificates,jq,python3
 	packages+=,nftables,socat,tinyproxy-bin
-	[ ! -x "$WORK/base/usr/bin/tinyproxy" ] || return 0
+	[ ! -x "$base/usr/bin/tinyproxy" ] || return 0
 	. /etc/os-release
 	[ "$VERSION_CODENAME" = bookworm ] || packages=${packages/httpd12/httpd12t64}
-	scripts/debootstrap.sh "$VERSION_CODENAME" "$packages" "$WORK/base"
+	scripts/debootstrap.sh "$VERSION_CODENAME" "$packages" "$base"
 }
 
+# configure_base DIRECTORY
 configure_base() {
-	local base=$WORK/base
+	local base=$WORK/$1
 	: >"$base/etc/machine-id"
 	rm -rf "$base"/{var/lib/dbus/machine-id,root/.ssh}
 	: >"$base/etc/apt/sources.list"
@@ -78,7 +81,7 @@ create() {
 	local host root=$WORK/$1
 	rm -rf "$root"
 	unset "BRIDGES[$1]"
-	cp -a "$WORK/base" "$root"
+	cp -a "$WORK/${BASES[$1]-base}" "$root"
 	echo "$1" >"$root/etc/hostname"
 	echo '127.0.0.1 localhost' >"$root/etc/hosts"
 	for host in "${!ADDRESSES[@]}"; do

@@ -18,6 +18,7 @@
 #   repairs      without a login: upgrades that are cut, a hung reload, apt, a stopped seed
 #   programs     the examples till and office as services, across restarts and an outage
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
+#   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -31,6 +32,7 @@ set -Eeuo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
+. scripts/boards.sh
 . scripts/commands.sh
 . scripts/containers.sh
 . scripts/lifeline.sh
@@ -785,7 +787,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|restrictive|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|restrictive|boards|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
@@ -800,8 +802,8 @@ fi
 trap shut_down_all EXIT
 trap 'die "failed in ${FUNCNAME[*]-}, lines $LINENO ${BASH_LINENO[*]}"' ERR
 install -d -m 700 "$WORK"
-install_base
-configure_base
+install_base base
+configure_base base
 package=$(make -s deb)
 for scenario in "$@"; do
 	$scenario

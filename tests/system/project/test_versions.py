@@ -55,5 +55,7 @@ def test_the_manual_upgrades_to_the_highest_version(tmp_path):
     command = re.search(r"# (apt install .*)", section)[1]
     for version in *VERSIONS, CURRENT:
         (tmp_path / f"seedpeer_{version}_amd64.deb").touch()
-    words = output("sh", "-c", f'apt() {{ echo "$@"; }}; {command}', cwd=tmp_path).split()
+        (tmp_path / f"seedpeer_{version}_armhf.deb").touch()
+    fakes = 'apt() { echo "$@"; }; dpkg() { echo amd64; }'
+    words = output("sh", "-c", f"{fakes}; {command}", cwd=tmp_path).split()
     assert words[-1] == f"./seedpeer_{CURRENT}_amd64.deb"

@@ -1,0 +1,75 @@
+# shellcheck shell=bash
+# Upgrades a fleet of two architectures: alpha is amd64, and beta is i386. Like Raspberry Pi OS,
+# beta's dpkg also accepts packages with 64 bits. Sourced by scripts/systemd.sh.
+# shellcheck disable=SC2016 # the shells in the containers expand them
+# shellcheck disable=SC2154 # scripts/systemd.sh sets package
+
+# install_board_base: it has the same ssh keys as the other machines.
+install_board_base() {
+	SEEDPEER_ARCH=i386 install_base base-i386
+	configure_base base-i386
+	cp -a "$WORK"/base/root/.ssh "$WORK/base-i386/root"
+	cp -a "$WORK"/base/etc/ssh/ssh_host_* "$WORK/base-i386/etc/ssh"
+	chroot "$WORK/base-i386" dpkg --add-architecture amd64
+}
+
+# offer_later PACKAGE SUFFIX: puts a later version of it into ann's folder `packages`.
+offer_later() {
+	local tree=$WORK/later folder=$WORK/alpha/home/ann/packages
+	rm -rf "$tree"
+	dpkg-deb -R "$1" "$tree"
+	sed -i "/^Version/s/\$/$2/" "$tree/DEBIAN/control"
+	mkdir -p "$folder"
+	dpkg-deb -Zgzip -b "$tree" "$folder"
+}
+
+# What an installation would change: dpkg's record, the programs and their processes.
+BOARD_STATE='{ dpkg -s seedpeer; sha256sum /usr/bin/seedpeer-*
+	systemctl show -P MainPID seedpeer-peer@any seedpeer-deploy; }'
+
+# harms_nothing PATTERN SOURCE: a push to beta fails with this error.
+harms_nothing() {
+	on beta "$BOARD_STATE >before"
+	fails_with "$1" push upgrade.target "$2" --machine beta
+	on beta "$BOARD_STATE | diff before -; seedpeer-peer query ping --all --expect 2"
+}
+
+# push_wrong_packages PACKAGE_FOR_I386: the target lacks its choice of a package at first, as
+# targets do that were written for a single architecture.
+push_wrong_packages() {
+	local board=$1
+	offer_later "$package" +1
+	write_files 'Upgrading Seed and Peer'
+	harms_nothing 'prepare: .*_i386.deb' packages
+	as_ann 'mv upgrade.target folder.target; sed "/^prepare/s/=.*until/= until/" folder.target >upgrade.target'
+	harms_nothing 'reload: .*cannot run here' 'packages/seedpeer_*_amd64.deb'
+	as_ann 'mv folder.target upgrade.target'
+	harms_nothing 'reload: .*cannot run here' 'packages/seedpeer_*_amd64.deb'
+	offer_later "$board" +1
+	offer_later "$board" +2
+	harms_nothing 'prepare: .*mv: target' packages
+	on alpha 'rm ~ann/packages/*+2_i386.deb'
+}
+
+boards() {
+	local board version
+	[ "$(dpkg --print-architecture)" = amd64 ] || { echo '== boards needs amd64'; return; }
+	version=$(dpkg-deb -f "$package" Version)
+	board=$(scripts/cross.sh i386 env -u SEEDPEER_BIN BUILD=build/cross/i386 DEB_BUILD_OPTIONS=noopt \
+		packaging/debian/build.sh "$version" "$WORK")
+	install_board_base
+	# shellcheck disable=SC2034 # create reads it
+	BASES[beta]=base-i386
+	new_machines alpha beta
+	unset 'BASES[beta]'
+	install_package alpha "$package"
+	install_package beta "$board"
+	on alpha 'seedpeer-peer init alpha; ssh beta seedpeer-peer join - </etc/seedpeer/join'
+	set_up_agents
+	push_wrong_packages "$board"
+	push upgrade.target packages --batch 1
+	eventually has_version alpha "$version+1" deploy peer@any
+	eventually has_version beta "$version+1" deploy peer@any
+	on beta 'dpkg -s seedpeer | grep -x "Architecture: i386"'
+	eventually as_ann 'seedpeer-deploy check'
+}

@@ -1,0 +1,162 @@
+"""A package that cannot run on a machine changes nothing there, and the manual's upgrades work.
+dpkg and apt are real, with a root of their own. scripts/boards.sh does it with systemd."""
+
+import fcntl
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+from build_helpers import ROOT, debian_packages, once
+from examples import recipes
+
+pytestmark = [once, pytest.mark.skipif(not shutil.which("dpkg-shlibdeps"), reason="no dpkg here")]
+PREINST = (ROOT / "packaging/debian/preinst").read_text()
+DEPENDS = "libc6 (>= 2.34), libnew64 | libnew (>= 1:2), ssh"
+
+
+class Machine:
+    """Has version 1 of the package, unless it is new."""
+
+    def __init__(self, folder, new=False):
+        self.folder, self.root = folder, folder / "root"
+        for name in "root/var/lib/dpkg/updates", "root/var/lib/dpkg/info", "tools":
+            (folder / name).mkdir(parents=True)
+        (self.root / "var/lib/dpkg/status").touch()
+        self.env = {"PATH": f"{folder}/tools:{os.environ['PATH']}", "DPKG_ROOT": str(self.root),
+                    "DPKG_FORCE": "script-chrootless,not-root,bad-path,unsafe-io"}
+        self.tool("dpkg", f'exec {shutil.which("dpkg")} --log=/dev/null "$@"')
+        self.arch = self.run("dpkg --print-architecture").stdout.strip()
+        self.run("dpkg --add-architecture s390x")
+        self.install(self.pack("libc6", "2.36"), self.pack("libnew", "1:2"),
+                     self.pack("ssh", "1", "Multi-Arch: foreign"),
+                     "" if new else self.pack("seedpeer", "1"))
+
+    def tool(self, name, script):
+        (self.folder / "tools" / name).write_text(f"#!/bin/sh\n{script}\n")
+        (self.folder / "tools" / name).chmod(0o755)
+
+    def run(self, command, **variables):
+        return subprocess.run(["sh", "-ec", command], cwd=self.folder, env=self.env | variables,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=120, check=False)
+
+    def install(self, *debs):
+        done = self.run(f"dpkg -i {' '.join(debs)}")
+        assert done.returncode == 0, done.stdout
+
+    def pack(self, name, version, *fields, arch=None, preinst=None):
+        """Returns the name of a package with one file, which holds its version."""
+        arch = arch or self.arch
+        tree = self.folder / f"{name}_{version.replace(':', '-')}_{arch}"
+        (tree / "DEBIAN").mkdir(parents=True)
+        (tree / "DEBIAN").chmod(0o755)
+        (tree / name).write_text(version)
+        (tree / "DEBIAN/control").write_text("\n".join([
+            f"Package: {name}", f"Version: {version}", f"Architecture: {arch}", *fields,
+            "Maintainer: nobody", "Description: test", ""]))
+        if preinst:
+            (tree / "DEBIAN/preinst").write_text(preinst)
+            (tree / "DEBIAN/preinst").chmod(0o755)
+        assert self.run(f"dpkg-deb -Znone -b {tree.name}").returncode == 0
+        return f"{tree.name}.deb"
+
+    def ours(self, depends=DEPENDS, arch=None, arm=""):
+        words = {"PACKAGE": "seedpeer", "ARCH": arch or self.arch, "DEPENDS": depends,
+                 "ARM_VERSION": arm}
+        return self.pack("seedpeer", "2", f"Depends: {depends}", arch=arch,
+                         preinst=re.sub(r"@(\w+)@", lambda m: words[m[1]], PREINST))
+
+    def state(self):
+        """Returns dpkg's status and the version of the installed file."""
+        status = self.run("dpkg-query -W -f '${db:Status-Status}' seedpeer").stdout
+        return status, (self.root / "seedpeer").read_text()
+
+
+@pytest.mark.parametrize("depends, arch, lacks", [
+    ("ssh, libc6 (>= 2.38)", None, "libc6 (>= 2.38)"),
+    ("libc6, libnew64 | libnew (>= 1:10)", None, "libnew64 | libnew (>= 1:10)"),
+    ("libc6, libc", None, "libc"),
+    ("libc6, ssh", "s390x", "libc6")])
+def test_an_upgrade_that_cannot_run_changes_nothing(tmp_path, depends, arch, lacks):
+    machine = Machine(tmp_path)
+    done = machine.run(f"dpkg -i {machine.ours(depends, arch)}")
+    assert machine.state() == ("installed", "1")
+    assert done.returncode == 1 and f"depends on {lacks}\n" in done.stdout, done.stdout
+
+
+@pytest.mark.parametrize("words", ["{0} {1} {2}", "{1} $PWD/{2} {0}", "{2} {0} {1}", "-R all"])
+def test_libraries_may_come_in_the_same_command(tmp_path, words):
+    machine = Machine(tmp_path)
+    debs = (machine.ours(f"{DEPENDS}, libc6 (>= 2.38), libmore (>= 3)"),
+            machine.pack("libc6", "2.38"), machine.pack("tmore", "1", "Provides: libmore (= 3)"))
+    machine.run(f"mkdir all; cp {' '.join(debs)} all")
+    machine.install(words.format(*debs))
+    assert machine.state() == ("installed", "2")
+
+
+@pytest.mark.parametrize("new, command", [
+    (True, "dpkg -i"), (False, "DPKG_FRONTEND_LOCKED=true dpkg --unpack"),
+    (False, "dpkg --force-depends --unpack")], ids=["new machine", "apt", "forced"])
+def test_libraries_may_come_later(tmp_path, new, command):
+    machine = Machine(tmp_path, new)
+    machine.run(f"{command} {machine.ours('libmore')}")
+    assert machine.state() == ("unpacked", "2")
+
+
+def test_a_package_for_a_later_processor_is_refused(tmp_path):
+    machine = Machine(tmp_path)
+    deb = machine.ours(arm="7")
+    for processor, version in ("armv6l", "1"), ("armv7l", "2"):
+        machine.tool("uname", f"echo {processor}")
+        machine.run(f"dpkg -i {deb}")
+        assert machine.state() == ("installed", version)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["seedpeer", "libseedpeer0"])
+def test_the_built_packages_check_what_they_depend_on(tmp_path, name):
+    deb, = debian_packages().glob(f"{name}_*.deb")
+    machine = Machine(tmp_path, new=True)
+    machine.install(machine.pack(name, "0.1"))
+    said = machine.run(f"dpkg -i '{deb}'").stdout
+    assert re.search("depends on .*libsodium.*\n.*cannot run here", said), said
+    assert (machine.root / name).read_text() == "0.1"
+
+
+@pytest.mark.parametrize("versions", [[], ["2"], ["2", "3"]], ids=["none", "one", "several"])
+def test_the_target_takes_the_only_package_for_the_machine(tmp_path, versions):
+    machine = Machine(tmp_path)
+    target = dict(recipes("rollouts")["Upgrading Seed and Peer"])["cat upgrade.target"]
+    debs = [machine.pack("seedpeer", version) for version in versions]
+    others = [machine.pack("seedpeer", "2", arch="s390x"), machine.pack("libseedpeer0", "2")]
+    machine.run(f"mkdir new; cp {' '.join(debs + others)} new")
+    done = machine.run(re.search("^prepare = (.*)", target, re.M)[1], NEW=str(tmp_path / "new"))
+    assert (done.returncode == 0) == (len(debs) == 1), done.stdout
+    if len(debs) == 1:
+        assert (tmp_path / "new").read_bytes() == (tmp_path / debs[0]).read_bytes()
+
+
+@pytest.mark.parametrize("fault, status, pauses", [
+    ("lock for a while", 0, 2), ("lock", 100, 7), ("source", 100, 0)])
+def test_the_upgrade_of_the_system_waits_only_for_a_lock(tmp_path, fault, status, pauses):
+    machine = Machine(tmp_path)
+    machine.run("cd root; mkdir -p etc/apt/apt.conf.d etc/apt/preferences.d var/log/apt "
+                "var/lib/apt/lists/partial var/cache/apt/archives/partial; touch ../pauses")
+    (machine.root / "etc/apt/sources.list").write_text(
+        f"deb file:{tmp_path}/lost ./\n" if fault == "source" else "")
+    (tmp_path / "apt.conf").write_text(
+        f'Dir "{machine.root}"; Dir::State::status "{machine.root}/var/lib/dpkg/status";\n')
+    lock = machine.root / "var/lib/apt/lists/lock"
+    machine.tool("systemd-run", 'while [ "$1" != sh ]; do shift; done; exec "$@" >log 2>&1')
+    machine.tool("sleep", f"echo >>pauses; [ $1 != 10 ] || [ '{fault}' = lock ] || rm {lock}")
+    script = dict(recipes("rollouts")["Upgrading the system"])["cat apt.sh"]
+    with open(lock, "w") as held:
+        if fault != "source":
+            fcntl.lockf(held, fcntl.LOCK_EX)
+        done = machine.run("set +e\n" + script.replace("/var/log/apt-upgrade.log", "log"),
+                           APT_CONFIG=str(tmp_path / "apt.conf"))
+    assert done.returncode == status, done.stdout
+    assert ("0 upgraded" in done.stdout) == (status == 0)
+    assert len((tmp_path / "pauses").read_text()) == pauses
