@@ -50,7 +50,7 @@ def test_the_package_stores_and_retrieves_a_file(net, tmp_path, packages, arch):
         f"[peer]\nlisten = 127.0.0.1:{free_port('127.0.0.1')}\nstate_dir = {tmp_path}/state\n"
         f"[control]\ndirectory = {tmp_path}/run\n")
     sent.write_bytes(os.urandom(1_000_000) + bytes(2_000_000))
-    assert "Seed and Peer" in output(*program("deploy"), "--version")
+    assert output(*program("deploy"), "--version").startswith("deploy ")
     net.start([*program("seed"), "-c", str(config), "a"], "seed")
     net.start([*program("peer"), "-c", str(config)], "peer")
     wait_until(lambda: peer("status").returncode == 0, 60)

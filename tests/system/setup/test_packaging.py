@@ -439,6 +439,7 @@ def test_the_debian_package_is_small_and_right(net, tmp_path):
                         (root / "usr/bin/seedpeer-peer").read_bytes())
     assert set(advice) == {b"seedpeer-"}, "a message names a command that is not installed"
     needed = said_by("readelf", "-d", root / "usr/bin/seedpeer-peer").stdout
+    assert "(RELR)" not in needed, "packed relocations need glibc 2.36, which no symbol shows"
     assert set(re.findall(r"\[(lib\w+)\.so", needed)) <= {
         "libc", "libcjson", "libinih", "libsodium", "libmicrohttpd", "libedit"}
     if shutil.which("lintian"):
