@@ -86,6 +86,24 @@ def test_no_room_for_a_release_is_a_problem_only_with_targets(net):
     assert fleet.first.diagnosis("disk") == []
 
 
+def test_old_versions_count_as_room_and_removed_targets_need_none(net):
+    fleet = Solo(net)
+    fleet.first.down()
+    disk = fleet.first.up_on_tmpfs(80)
+    junk, file, target = disk / "junk", fleet.work / "file", fleet.target("app")
+    fleet.first.wait_agent(fleet.first)
+    fleet.applies(target, "1")
+    for size in 4 << 20, 1:
+        file.write_bytes(os.urandom(size))
+        assert fleet.first.run("upload", str(file)).returncode == 0
+    junk.write_bytes(bytes(shutil.disk_usage(disk).free - (7 << 20)))
+    assert problems(fleet) == []
+    junk.unlink()
+    fleet.applies(target, "--remove")
+    junk.write_bytes(bytes(shutil.disk_usage(disk).free - (2 << 20)))
+    assert problems(fleet) == []
+
+
 def test_health_of_a_revoked_signer_does_not_run_and_a_failure_shows(net):
     fleet = Solo(net)
     fleet.applies(fleet.target("app", health=fleet.note("health")), "1")

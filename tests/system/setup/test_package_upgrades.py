@@ -105,6 +105,35 @@ def test_libraries_may_come_later(tmp_path, new, command):
     assert machine.state() == ("unpacked", "2")
 
 
+@pytest.mark.parametrize("command, version", [
+    ("dpkg --unpack {0}", "2"), ("dpkg -i {0}; dpkg -r libmore", "1")], ids=["unpacked", "removed"])
+def test_a_library_counts_while_its_files_are_there(tmp_path, command, version):
+    machine = Machine(tmp_path)
+    deb = machine.pack("libmore", "1")
+    tree = deb.removesuffix(".deb")
+    # With a conffile, dpkg keeps its record of a removed package.
+    machine.run(f"echo /libmore >{tree}/DEBIAN/conffiles; dpkg-deb -b {tree}")
+    assert machine.run(command.format(deb)).returncode == 0
+    machine.run(f"dpkg -i {machine.ours('libmore')}")
+    assert machine.state()[1] == version
+
+
+@pytest.mark.parametrize("depends, version", [
+    ("data", "2"), ("virtual", "2"), ("virtual (>= 1)", "1")])
+def test_other_packages_count_as_they_do_for_dpkg(tmp_path, depends, version):
+    machine = Machine(tmp_path)
+    machine.install(machine.pack("data", "1", "Provides: virtual", arch="all"))
+    machine.run(f"dpkg -i {machine.ours(depends)}")
+    assert machine.state() == ("installed", version)
+
+
+def test_a_first_installation_checks_the_processor_too(tmp_path):
+    machine = Machine(tmp_path, new=True)
+    machine.tool("uname", "echo armv6l")
+    assert machine.run(f"dpkg -i {machine.ours(arm='7')}").returncode == 1
+    assert not (machine.root / "seedpeer").exists()
+
+
 def test_a_package_for_a_later_processor_is_refused(tmp_path):
     machine = Machine(tmp_path)
     deb = machine.ours(arm="7")
@@ -123,6 +152,8 @@ def test_the_built_packages_check_what_they_depend_on(tmp_path, name):
     said = machine.run(f"dpkg -i '{deb}'").stdout
     assert re.search("depends on .*libsodium.*\n.*cannot run here", said), said
     assert (machine.root / name).read_text() == "0.1"
+    for need in machine.run(f"dpkg-deb -f '{deb}' Depends").stdout.strip().split(", "):
+        assert need in said or need.startswith("libc6 ")
 
 
 @pytest.mark.parametrize("versions", [[], ["2"], ["2", "3"]], ids=["none", "one", "several"])
