@@ -62,11 +62,11 @@ class Machine:
         assert self.run(f"dpkg-deb -Znone -b {tree.name}").returncode == 0
         return f"{tree.name}.deb"
 
-    def ours(self, depends=DEPENDS, arch=None, arm=""):
+    def ours(self, depends=DEPENDS, arch=None, arm="", script=PREINST):
         words = {"PACKAGE": "seedpeer", "ARCH": arch or self.arch, "DEPENDS": depends,
                  "ARM_VERSION": arm}
         return self.pack("seedpeer", "2", f"Depends: {depends}", arch=arch,
-                         preinst=re.sub(r"@(\w+)@", lambda m: words[m[1]], PREINST))
+                         preinst=re.sub(r"@(\w+)@", lambda m: words[m[1]], script))
 
     def state(self):
         """Returns dpkg's status and the version of the installed file."""
@@ -97,8 +97,8 @@ def test_libraries_may_come_in_the_same_command(tmp_path, words):
 
 
 @pytest.mark.parametrize("new, command", [
-    (True, "dpkg -i"), (False, "DPKG_FRONTEND_LOCKED=true dpkg --unpack"),
-    (False, "dpkg --force-depends --unpack")], ids=["new machine", "apt", "forced"])
+    (True, "dpkg -i"), (False, "DPKG_FRONTEND_LOCKED=true dpkg -i"),
+    (False, "dpkg --unpack")], ids=["new machine", "apt", "unpack"])
 def test_libraries_may_come_later(tmp_path, new, command):
     machine = Machine(tmp_path, new)
     machine.run(f"{command} {machine.ours('libmore')}")
@@ -132,6 +132,27 @@ def test_a_first_installation_checks_the_processor_too(tmp_path):
     machine.tool("uname", "echo armv6l")
     assert machine.run(f"dpkg -i {machine.ours(arm='7')}").returncode == 1
     assert not (machine.root / "seedpeer").exists()
+
+
+@pytest.mark.parametrize("option", ["--force-depends", "--ignore-depends=libmore"])
+def test_the_check_can_be_overridden(tmp_path, option):
+    machine = Machine(tmp_path)
+    machine.install(option, machine.ours("libmore"))
+    assert machine.state() == ("installed", "2")
+
+
+@pytest.mark.parametrize("depends, lists, has, unit, version", [
+    ("libmore", "some", "true", "ssh", "2"), ("libmore", "", "false", "ssh", "2"),
+    ("libmore", "some", "false", "ssh", "1"), ("libc6 (>= 9)", "some", "true", "ssh", "1"),
+    ("libmore", "some", "true", "seedpeer-deploy", "1")])
+def test_an_upgrade_is_unpacked_if_apt_may_follow(tmp_path, depends, lists, has, unit, version):
+    machine = Machine(tmp_path)
+    machine.tool("apt-get", f"[ $1 != indextargets ] || exec echo {lists}; {has}")
+    (tmp_path / "cgroup").write_text(f"0::/system.slice/{unit}.service\n")
+    script = PREINST.replace("/proc/self/cgroup", f"{tmp_path}/cgroup").replace(
+        "${DPKG_ROOT-}", "")
+    assert machine.run(f"dpkg -i {machine.ours(depends, script=script)}").returncode == 1
+    assert machine.state()[1] == version
 
 
 def test_a_package_for_a_later_processor_is_refused(tmp_path):
