@@ -13,9 +13,9 @@
 #include "deploy/command.h"
 #include "deploy/pure/target.h"
 #include "io/os/signals.h"
+#include "io/settings/next_option.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <limits.h>
 #include <signal.h>
 #include <unistd.h>
@@ -189,6 +189,7 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 		{ "m", required_argument, NULL, 'm' },
 		{ "si", required_argument, NULL, 's' }
 	};
+	struct passed p = { 0 };
 	bool ok = true;
 
 	for (size_t i = 0; i < COUNT(options); i++)
@@ -196,7 +197,7 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 					    *options[i].value != '\0', NULL,
 					    options[i].id };
 	for (int id, row = 0, from = optind;
-	     (id = getopt_long(argc, argv, ":c:hV", names, &row)) != -1;
+	     (id = next_option(&p, argc, argv, "+:c:hV", names, &row)) != -1;
 	     given[id] = true, from = optind)
 		if (id == '?' || id == ':')
 			ok = ok && refuse_option(id, argv, from);

@@ -1,5 +1,6 @@
 #include "deploy/client/bundle.h"
 
+#include "base/path.h"
 #include "base/typed.h"
 #include "deploy/client/tool.h"
 #include "deploy/client/warnings.h"
@@ -35,7 +36,7 @@ static bool read_bundle(struct bundle *b)
 
 static bool read_target(struct release *r, const char *path, struct buf *out)
 {
-	const char *rest = basename(path);
+	const char *rest = path_name(path);
 	struct buf text = { 0 };
 	struct target encoded;
 	bool ok;

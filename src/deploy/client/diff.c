@@ -1,6 +1,7 @@
 #include "deploy/client/diff.h"
 
 #include "base/crypto.h"
+#include "base/path.h"
 #include "deploy/client/tool.h"
 
 /* Lists an entry, because diff shows no modes, links or empty files. */
@@ -131,7 +132,7 @@ bool diff_print(const struct fleet *f, const struct bundle *b,
 		FORMAT(side, "%s/%s", folder, found ? r.version : "none");
 		if (tree_stat(side).st_mode == 0)
 			ok = fetch(f->peer, side, found ? &r : NULL, watch) &&
-			     compare(folder, basename(side));
+			     compare(folder, path_name(side));
 	}
 	return tree_remove(folder) && ok;
 }

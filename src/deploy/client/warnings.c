@@ -1,5 +1,6 @@
 #include "deploy/client/warnings.h"
 
+#include "base/path.h"
 #include "base/typed.h"
 #include "deploy/client/tool.h"
 #include "deploy/disk/tree.h"
@@ -106,7 +107,7 @@ void warn_of_revocation(seedpeer *p, const struct release *r, FILE *content)
 
 	rewind(content);
 	/* The content of a single file is a header, a NUL, and the data. */
-	if (strcmp(basename(r->target.path), SIGNERS) == 0 &&
+	if (strcmp(path_name(r->target.path), SIGNERS) == 0 &&
 	    getdelim(&list, &size, '\0', content) > 0 && *list == 'f' &&
 	    getdelim(&list, &size, '\0', content) > 0 &&
 	    network_list(p, KEY_RELEASE ">", &l)) {

@@ -25,11 +25,17 @@
 #define RESERVE_MIN (UINT64_C(512) << 10)
 #define INODE_REMOVED ((ino_t)-1) /* matches no file */
 
+#ifdef __GLIBC__
+#define IOCTL_READ _IOR
+#else /* musl's requests are signed */
+#define IOCTL_READ (int)_IOR
+#endif
+
 /* From linux/fs.h and linux/magic.h, which a build with musl lacks. */
-#define FS_IOC_GETFLAGS _IOR('f', 1, long)
+#define FS_IOC_GETFLAGS IOCTL_READ('f', 1, long)
 #define FS_IOC_SETFLAGS _IOW('f', 2, long)
 #define FS_NOCOW_FL 0x00800000
-#define FS_IOC_FSGETXATTR _IOR('X', 31, struct fsxattr)
+#define FS_IOC_FSGETXATTR IOCTL_READ('X', 31, struct fsxattr)
 #define FS_IOC_FSSETXATTR _IOW('X', 32, struct fsxattr)
 #define FS_XFLAG_EXTSIZE 0x00000800
 #define BTRFS_SUPER_MAGIC 0x9123683eU

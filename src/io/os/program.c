@@ -1,5 +1,6 @@
 #include "io/os/program.h"
 
+#include "base/path.h"
 #include "base/typed.h"
 #include "io/os/spawn.h"
 
@@ -93,7 +94,7 @@ static const char *interpreter_fault(char *line, const struct launcher *l,
 		return "has no interpreter in its #! line";
 	fault = find(*name, false, l, file);
 	argument = strtok_r(NULL, BLANKS, &rest);
-	if (fault != NULL || strcmp(basename(*name), "env") != 0 ||
+	if (fault != NULL || strcmp(path_name(*name), "env") != 0 ||
 	    argument == NULL || *argument == '-' ||
 	    strchr(argument, '=') != NULL)
 		return fault;

@@ -1,6 +1,7 @@
 #include "io/settings/operands.h"
 
 #include "base/file_name.h"
+#include "base/path.h"
 #include "base/typed.h"
 
 #include <stdio.h>
@@ -183,7 +184,7 @@ int operands_upload(struct reading *r)
 	r->o->put = true;
 	r->o->file = *r->operands;
 	r->o->file_name = n == 2 ? r->operands[1] : NULL;
-	name = n == 2 ? r->operands[1] : basename(r->o->file);
+	name = n == 2 ? r->operands[1] : path_name(r->o->file);
 	if (n == 1 && (*name == '\0' || topic_file_prefix(name, strlen(name))))
 		return key_error(r, r->o->file,
 				 "its base name is empty or begins with file~; "

@@ -1,6 +1,7 @@
 #include "peer/cmd/files.h"
 
 #include "base/file_name.h"
+#include "base/path.h"
 #include "core/key_filter.h"
 #include "engine/delivery/value_format.h"
 #include "io/os/clock.h"
@@ -154,7 +155,7 @@ static void warn_of_input(const struct options *o, uint64_t size)
 		if (size == 0)
 			buf_str(&text, "warning: stdin was empty, so the "
 				       "stored file is empty");
-	} else if (strcmp(basename(o->file), o->file_name) != 0 &&
+	} else if (strcmp(path_name(o->file), o->file_name) != 0 &&
 		   stat(o->file_name, &named) == 0 && S_ISREG(named.st_mode) &&
 		   stat(o->file, &input) == 0 && named.st_ino != input.st_ino) {
 		buf_str(&text, "warning: upload takes one file; '");
@@ -215,7 +216,7 @@ int download(struct file_call *f, const struct options *o,
 	int content = -1;
 	int error = download_output_open(
 		&out, o->target != NULL ? o->target : "-",
-		basename(name + topic_file_prefix(name, strlen(name))));
+		path_name(name + topic_file_prefix(name, strlen(name))));
 	int fd = out.file.fd;
 
 	begin_progress(f, o);

@@ -1,5 +1,6 @@
 #include "peer/cmd/waiting.h"
 
+#include "base/path.h"
 #include "io/admin/marker.h"
 #include "io/os/complain.h"
 #include "io/settings/places.h"
@@ -36,7 +37,7 @@ void waiting_announce(const void *ctx)
 	if (!isatty(STDERR_FILENO) && marker_check(&profile, &o->config).marked)
 		return;
 	if (places_is_system(path))
-		buf_fmt(&how, "sudo systemctl start %s@any", basename(program));
+		buf_fmt(&how, "sudo systemctl start %s@any", path_name(program));
 	else
 		waiting_add_command(&how, o);
 	buf_visible(&shown, how.data, how.len);

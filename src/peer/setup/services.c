@@ -1,6 +1,7 @@
 #include "peer/setup/services.h"
 
 #include "base/commands.h"
+#include "base/path.h"
 #include "io/net/translated.h"
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
@@ -35,7 +36,7 @@ static bool run(char *const *argv)
 static void name_unit(const struct plan *p, const char *program,
 		      const char *instance, char unit[UNIT_MAX])
 {
-	snprintf(unit, UNIT_MAX, "%.255s%s@%.64s.service", basename(p->stem),
+	snprintf(unit, UNIT_MAX, "%.255s%s@%.64s.service", path_name(p->stem),
 		 program, instance);
 }
 
@@ -161,7 +162,7 @@ static bool start_peers(struct plan *p)
 		ok = start(p, unit);
 	}
 	for (size_t i = 0; i < found.gl_pathc && ok; i++)
-		ok = start(p, basename(found.gl_pathv[i]));
+		ok = start(p, path_name(found.gl_pathv[i]));
 	globfree(&found);
 	return ok;
 }

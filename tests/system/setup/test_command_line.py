@@ -7,6 +7,8 @@ import subprocess
 
 import pytest
 from build_helpers import ROOT
+from deploy_fleet import DEPLOY
+from fixtures import preloaded
 from machine_helpers import gather, machine, rows, switch_off
 from net import PEER, SEED
 
@@ -181,3 +183,15 @@ def test_forget_tries_every_name_and_fails_if_one_is_refused(net):
     assert forget("b", "c") == (0, "adef")
     assert forget("d", "--forget", "b") == (0, "aef")
     assert forget("a", "unknown", "e") == (1, "af")
+
+
+@pytest.mark.parametrize("program, line, says", [
+    (PEER, "upload config.ini --applied --wait 0.1", "not written"),
+    (PEER, "query ping --machine a b --wait 0.1", "selects no machine"),
+    (DEPLOY, "status -c", "-c needs a value"),
+    (DEPLOY, "run ls -la --all --sign k", "option '-la'; if that is meant for ls")],
+    ids=lambda word: word.rpartition("/")[2])
+def test_options_may_follow_operands_with_the_getopt_of_musl(net, program, line, says):
+    net.set_up(1)
+    done = net.run(program, *line.split(), env=preloaded("getopt_shim", net.directory))
+    assert done.returncode > 0 and says in done.stderr.decode(), done

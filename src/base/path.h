@@ -1,0 +1,15 @@
+#ifndef BASE_PATH_H
+#define BASE_PATH_H
+
+#include <string.h>
+
+/* Returns what follows the last slash. musl's basename() would remove trailing
+ * slashes from its argument, and newer versions declare it elsewhere. */
+static inline char *path_name(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return (char *)(slash != NULL ? slash + 1 : path);
+}
+
+#endif
