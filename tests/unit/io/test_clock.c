@@ -41,8 +41,6 @@ TEST(monotonic_deadline_omits_suspended_time_and_is_never_early)
 {
 	static const int64_t cases[] = { 0, 1, 999999, 1000001, 86400500000 };
 
-	if (sizeof(long) < sizeof(time_t))
-		skip(); /* the C library gives clock_gettime another name */
 	for (size_t i = 0; i < COUNT_OF(cases); i++) {
 		int64_t now_ms = (MONOTONIC_US + cases[i]) / 1000;
 
