@@ -1,6 +1,7 @@
 """Fixtures and hooks of the process tests, imported by tests/conftest.py;
 what they hand out is in net.py and client.py."""
 
+import contextlib
 import faulthandler
 import importlib
 import os
@@ -9,8 +10,10 @@ import signal
 import struct
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -31,18 +34,38 @@ def pytest_runtest_makereport(item, call):
     setattr(item, "report_" + call.when, report)
 
 
-@pytest.fixture(autouse=True)
-def guard(request):
-    """No test hangs: after two minutes (ten for a long one) it fails where it stands."""
+@pytest.hookimpl(optionalhook=True, tryfirst=True)
+def pytest_xdist_newgateway(gateway):
+    """Keeps a worker's tests in its main thread, the only one that can handle signals.
+
+    xdist may ask a new worker for these facts. If that thread is not idle again when the tests
+    arrive, execnet starts another for them. Workers are local, so they need not be asked."""
+    gateway._rinfo = lambda: SimpleNamespace(platform=sys.platform, version_info=sys.version_info,
+                                             executable=sys.executable, cwd=os.getcwd())
+
+
+@contextlib.contextmanager
+def alarm_fails_the_test():
     def ring(*_):
         faulthandler.dump_traceback(sys.stderr)
         raise TimeoutError("this test takes too long")
+    with contextlib.ExitStack() as undo:
+        if threading.current_thread() is threading.main_thread():
+            undo.callback(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, ring))
+        else:  # nothing can interrupt this thread: the worker dies, and xdist names the test
+            faulthandler.register(signal.SIGALRM, sys.__stderr__, chain=True)
+            undo.callback(faulthandler.unregister, signal.SIGALRM)
+        yield
+
+
+@pytest.fixture(autouse=True)
+def guard(request):
+    """No test hangs: after two minutes (ten for a long one) it fails where it stands."""
     seconds = 600 if request.node.get_closest_marker("slow") else 120
-    before = signal.signal(signal.SIGALRM, ring)
-    signal.alarm(int(seconds * daemons.SLOW))
-    yield
-    signal.alarm(0)
-    signal.signal(signal.SIGALRM, before)
+    with alarm_fails_the_test():
+        signal.alarm(int(seconds * daemons.SLOW))
+        yield
+        signal.alarm(0)
 
 
 @pytest.fixture
