@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Tries what a newcomer does on a newly installed Debian: an ordinary user with
 # sudo, and a clean clone of HEAD, in a root that debootstrap makes in
-# build/fresh/RELEASE.
+# build/fresh/RELEASE[-i386].
 #
-# usage: scripts/fresh.sh [--release 12|13] [--reuse] [COMMAND]
+# usage: scripts/fresh.sh [--release 12|13] [--i386] [--reuse] [COMMAND]
 #   --release  only this Debian release; by default 12, then 13
+#   --i386     a Debian with 32 bits, on an x86 machine
 #   --reuse    keep the root of an earlier run, with its packages and builds, and
 #              only update its clone
 #   COMMAND    run by sh in the clone; by default the two commands of the README,
@@ -33,7 +34,7 @@ DEFAULT_COMMAND='./scripts/demo.sh && ./scripts/test.sh || exit
 		grep "hello from a package" heard'
 
 usage() {
-	echo 'usage: scripts/fresh.sh [--release 12|13] [--reuse] [COMMAND]' >&2
+	echo 'usage: scripts/fresh.sh [--release 12|13] [--i386] [--reuse] [COMMAND]' >&2
 	exit 2
 }
 
@@ -48,7 +49,7 @@ die() {
 in_root() {
 	# shellcheck disable=SC2016 # the inner shell expands it
 	env -i TERM=dumb PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-		unshare --mount --pid --fork --kill-child bash -ec '
+		"${personality[@]}" unshare --mount --pid --fork --kill-child bash -ec '
 		mount --bind "$1" "$1"
 		cd "$1"
 		mount -t proc proc proc
@@ -89,12 +90,17 @@ check_out() {
 
 releases=(12 13)
 reuse=false
+personality=()
 while [[ ${1-} == -* ]]; do
 	case $1 in
 	--release)
 		[[ -n ${2-} && -n ${CODENAMES[$2]-} ]] || usage
 		releases=("$2")
 		shift
+		;;
+	--i386)
+		export SEEDPEER_ARCH=i386
+		personality=(setarch i686) # for uname
 		;;
 	--reuse) reuse=true ;;
 	*) usage ;;
@@ -109,7 +115,7 @@ fi
 # The account has sudo, and its uid may belong to a user of the host: keep them out.
 install -d -m 700 build/fresh
 for release in "${releases[@]}"; do
-	root=$PWD/build/fresh/$release
+	root=$PWD/build/fresh/$release${SEEDPEER_ARCH:+-$SEEDPEER_ARCH}
 	printf '\n== Debian %s\n' "$release"
 	if ! $reuse || [ ! -d "$root/home/$ACCOUNT/seedpeer" ]; then
 		install_debian "$root" "${CODENAMES[$release]}"

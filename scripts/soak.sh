@@ -32,6 +32,7 @@
 #   figures     the simulator's figures in docs/results.md, measured again
 #   coverage    which lines and branches the quick tests reach
 #   systemd     the manual's setup, rollouts, monitoring and maintenance, in containers
+#   platforms   i386; arm64 and armhf under qemu; musl; needs root and x86-64
 #   fresh       the two commands and the package on a fresh Debian machine
 #
 # The first failure is printed and ends it; what the parts print says how to
@@ -41,7 +42,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days lines distance years released pip asan tsan torture faults fuzzing
-	senders sales values files disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd fresh)
+	senders sales values files disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -278,6 +279,23 @@ figures() {
 coverage() { stage 'coverage' run scripts/coverage.sh; }
 systemd() { stage 'machines with systemd' run scripts/systemd.sh; }
 fresh() { stage 'a fresh machine' run scripts/fresh.sh; }
+
+platforms() {
+	local arch make=(make -s -j"$(nproc)" 'CFLAGS=-O0 -pipe' PURE_CFLAGS=-O1 WERROR=1)
+	stage 'build with musl' run scripts/musl.sh "${make[@]}" BUILD=build/musl BIN=build/musl/bin
+	# As with sanitizers, the factor also skips the tests in which Python loads the library.
+	SEEDPEER_SLOW=2 stage 'the command line with musl' processes musl -n $WORKERS \
+		tests/system/{setup/test_command_line,deploy/test_deploy_command_line,files/test_files}.py
+	for arch in arm64 armhf; do
+		stage "build for $arch" run scripts/cross.sh $arch \
+			"${make[@]}" BUILD=build/$arch BIN=build/$arch/bin all unit
+	done
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'ARM under qemu' processes gcc tests/soak/soak_platforms.py -n $((WORKERS / 2))
+	stage 'the two commands on i386' run scripts/fresh.sh --release 12 --i386 \
+		'./scripts/demo.sh && ./scripts/test.sh'
+	stage 'the packages for ARM' processes gcc tests/soak/soak_cross_packages.py
+}
 
 [ $# != 0 ] || set -- "${PARTS[@]}"
 for part in "$@"; do

@@ -1,4 +1,5 @@
-/* The main of every unit test program: runs the tests that TEST registered. */
+/* The main of every unit test program: runs the tests that TEST registered.
+ * Its arguments name tests to skip. */
 #include "test.h"
 
 #include "base/crypto.h"
@@ -22,8 +23,29 @@ void test_group(CMFixtureFunction setup, CMFixtureFunction teardown)
 	after = teardown;
 }
 
-int main(void)
+static void skipped(void **state)
 {
+	(void)state;
+	skip();
+}
+
+static bool skip_named(const char *name)
+{
+	for (size_t i = 0; i < count; i++)
+		if (strcmp(tests[i].name, name) == 0) {
+			tests[i] = (struct CMUnitTest){ .name = name,
+							.test_func = skipped };
+			return true;
+		}
+	fprintf(stderr, "no test is named %s\n", name);
+	return false;
+}
+
+int main(int argc, char **argv)
+{
+	for (int i = 1; i < argc; i++)
+		if (!skip_named(argv[i]))
+			return 2;
 	if (crypto_init() != ERR_OK)
 		return 1;
 	return cmocka_run_group_tests(tests, before, after);

@@ -96,6 +96,8 @@ static bool is_near(int fd)
 	socklen_t n = sizeof info;
 
 	assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n), 0);
+	if (n == sizeof(int)) /* qemu tells no more */
+		return true;
 	return info.tcpi_rtt > 0 && info.tcpi_rtt < 2000;
 }
 
