@@ -19,6 +19,7 @@
 #   lines       routers that answer while their line is down; a NAT that forgets
 #   distance    the README's commands from a shop at 80, 300 and 650 ms (ROUNDS=10)
 #   years       a network that is five years old, compared with a new one
+#   memory      a daemon with a full store and full values, under a limit; needs root
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   web-servers gunicorn, uvicorn, Node and nginx answer queries, and die meanwhile
@@ -41,7 +42,7 @@ set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(clients journal bad-days lines distance years released pip asan tsan torture faults fuzzing
+PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture faults fuzzing
 	senders sales values files disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -174,6 +175,11 @@ years() {
 	stage 'an old network' with_hosts processes gcc tests/soak/soak_years.py \
 		tests/soak/soak_runs.py
 	stage 'readings of status' with_hosts processes gcc tests/soak/soak_status.py
+}
+
+memory() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'a full daemon' processes gcc tests/soak/soak_memory.py
 }
 
 routers() {
