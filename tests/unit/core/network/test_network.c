@@ -66,7 +66,7 @@ TEST(four_peers_join_one_speaks_one_dies_and_nothing_is_lost)
 	assert_int_equal(s->traffic.deliveries, 3);
 
 	/* Ben is killed. His neighbors see the connection end and report him,
-	 * and the seeds drop him (membership/liveness.c, registration.c). */
+	 * and the seeds drop him (membership/liveness.c, death_reports.c). */
 	peers_end(s, ben, END_PROCESS);
 	UNTIL(s, 3000, seeds_listing(s, ben) == 0);
 	assert_int_equal(links_of(s, ann), 2);
