@@ -32,15 +32,15 @@ set -Eeuo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
-. scripts/boards.sh
-. scripts/commands.sh
-. scripts/containers.sh
-. scripts/lifeline.sh
-. scripts/programs.sh
-. scripts/recipes.sh
-. scripts/repairs.sh
-. scripts/restrictive.sh
-. scripts/shops.sh
+. tests/soak/containers/boards.sh
+. tests/soak/containers/commands.sh
+. tests/soak/containers/containers.sh
+. tests/soak/containers/lifeline.sh
+. tests/soak/containers/programs.sh
+. tests/soak/containers/recipes.sh
+. tests/soak/containers/repairs.sh
+. tests/soak/containers/restrictive.sh
+. tests/soak/containers/shops.sh
 
 # section PAGE HEADING: its text, up to the next heading.
 section() {

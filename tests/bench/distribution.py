@@ -21,7 +21,7 @@ from clusters import Cluster, Daemons
 from network import Failed
 from rows import Bar, Row
 
-sys.path.append(str(Path(__file__).resolve().parent.parent / "support"))
+sys.path.extend(map(str, Path(__file__).resolve().parents[1].glob("support/*")))
 import hosts as namespaces  # noqa: E402
 
 PORT, UPLINK_MBIT, LIMIT_SECONDS = 4000, 50, 900

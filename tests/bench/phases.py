@@ -14,7 +14,7 @@ import machine
 from network import Failed
 from nodes import line
 
-sys.path.append(str(Path(__file__).resolve().parent.parent / "support"))
+sys.path.append(str(Path(__file__).resolve().parent.parent / "support/protocol"))
 import client  # noqa: E402  the protocol in Python, from the system tests
 
 STALL_SECONDS = 10

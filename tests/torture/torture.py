@@ -14,7 +14,7 @@ again, cut off from one another, lied to and flooded, and the seeds as well (pla
 Two fifths of the peers are never ended singly. Every five minutes, and at the end, it is quiet,
 and then everything must be there once, in one network, with nothing left over (judge.py).
 
-With root, ip and nft every peer and seed is a host of its own (tests/support/hosts.py);
+With root, ip and nft every peer and seed is a host of its own (tests/support/networks/hosts.py);
 else all are on 127.0.0.1 and nothing is cut. SEEDPEER_BIN (default ./bin) holds the
 programs. exit status: 0 all was well, 1 something was not, 2 wrong usage, 130 interrupted.
 """
@@ -30,7 +30,7 @@ import time
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(TESTS / "support"), str(TESTS / "hostile")]
+sys.path[1:1] = [*map(str, TESTS.glob("support/*")), str(TESTS / "hostile")]
 sys.dont_write_bytecode = True
 
 # 99 is no status of ours: a report can never pass for an expected failure.

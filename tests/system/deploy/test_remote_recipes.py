@@ -1,4 +1,4 @@
-"""The recipes of docs/remote.md work as printed. scripts/shops.sh runs them with systemd."""
+"""The recipes of docs/remote.md work as printed. scripts/systemd.sh runs them with systemd."""
 
 import os
 import re

@@ -39,7 +39,7 @@ def test_a_child_inherits_neither_sockets_nor_locks(net, seed):
         if os.fork() == 0:
             os._exit(len(held()))
         assert os.wait()[1] == 0 and len(held()) >= 2
-    """, PYTHONPATH=f"{BIN}/lib:{ROOT}/tests/support")
+    """, PYTHONPATH=f"{BIN}/lib:{ROOT}/tests/support/harness")
 
 
 def test_a_client_finds_its_daemon_after_chdir(net, seed):

@@ -30,7 +30,8 @@ def run_tests(net, *arguments):
     (net.directory / "conftest.py").write_text("from fixtures import *")
     (net.directory / "test_two.py").write_text(TESTS)
     return net.run(sys.executable, *arguments, env={
-        "PYTHONPATH": f"{net.directory}:{ROOT}/tests/support", "PYTEST_ADDOPTS": "",
+        "PYTHONPATH": ":".join(map(str, [net.directory, *ROOT.glob("tests/support/*")])),
+        "PYTEST_ADDOPTS": "",
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
 
 

@@ -33,6 +33,6 @@ def test_a_skipped_test_fails_with_no_skips(net, options, status):
     (net.directory / "conftest.py").write_text("from fixtures import *")
     (net.directory / "test_skip.py").write_text("import pytest\ndef test(): pytest.skip('no')")
     done = net.run(sys.executable, "-m", "pytest", "test_skip.py", *options,
-                   env={"PYTHONPATH": str(ROOT / "tests/support"),
+                   env={"PYTHONPATH": ":".join(map(str, ROOT.glob("tests/support/*"))),
                         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
     assert done.returncode == status, done.stdout

@@ -1,5 +1,5 @@
 """A package that cannot run on a machine changes nothing there, and the manual's upgrades work.
-dpkg and apt are real, with a root of their own. scripts/boards.sh does it with systemd."""
+dpkg and apt are real, with a root of their own. scripts/systemd.sh does it with systemd."""
 
 import fcntl
 import os

@@ -63,7 +63,7 @@ class Example:
 
 def recipes(name):
     """Returns the operator's commands in docs/NAME.md with their output, by heading."""
-    page = (Path(__file__).parents[2] / f"docs/{name}.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[3] / f"docs/{name}.md").read_text(encoding="utf-8")
     return {section.partition("\n")[0]: [
         (command, re.sub("(?m)^    ", "", output)) for command, output in
         re.findall(r"^    [$] (.*)\n((?:    [^$].*\n)*)", section, re.M)]

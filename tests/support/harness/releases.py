@@ -18,7 +18,7 @@ from pathlib import Path
 import net as daemons
 import pytest
 
-SCRIPT = Path(__file__).parents[2] / "scripts" / "released.sh"
+SCRIPT = Path(__file__).parents[3] / "scripts" / "released.sh"
 HISTORY_IS_MISSING = 3
 
 VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"]

@@ -135,7 +135,8 @@ def shared_builds(tmp_path_factory):
 
 def compiled_shim(name):
     return built_once(f"{name}.so", lambda library: subprocess.run(
-        [*CC, "-shared", "-fPIC", "-O1", "-o", library, Path(__file__).with_name(f"{name}.c"),
+        [*CC, "-shared", "-fPIC", "-O1", "-o", library,
+         Path(__file__).parents[1] / f"shims/{name}.c",
          "-ldl"], check=True)).read_bytes()
 
 

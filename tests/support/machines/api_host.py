@@ -18,7 +18,7 @@ NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 
 
 def examples(language, name="http"):
-    page = Path(__file__).parents[2] / "docs" / f"{name}.md"
+    page = Path(__file__).parents[3] / "docs" / f"{name}.md"
     return re.findall(rf"```{language}\n(.*?)```", page.read_text(), re.S)
 
 

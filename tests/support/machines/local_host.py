@@ -10,7 +10,7 @@ from subprocess import PIPE
 
 from net import BIN, DEADLINE, PEER, SLOW, wait_until
 
-LIBRARY_CHAT = str(Path(__file__).with_name("library_chat.py"))
+LIBRARY_CHAT = str(Path(__file__).parents[1] / "programs/library_chat.py")
 KEY, OTHER_KEY = "c" * 43 + "=", "g" * 43 + "="
 LONG_WAIT = 100 * SLOW
 OBEY_FILE_MODES = ["setpriv", "--bounding-set=-all"] if os.geteuid() == 0 else []

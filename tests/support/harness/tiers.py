@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-TESTS = Path(__file__).parents[1]
+TESTS = Path(__file__).parents[2]
 QUICK_FILES = {TESTS / line for line in (TESTS / "quick.txt").read_text().splitlines()
                if not line.startswith("#")}
 

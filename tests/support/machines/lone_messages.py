@@ -16,7 +16,8 @@ EARLIER = ["flushed", "not flushed"]
 
 def start_program(host, name, *arguments, library=BIN / "lib", **how):
     """Starts a program of this directory. It has no key, so it stays a client."""
-    return host.start([sys.executable, str(Path(__file__).with_name(f"{name}.py")), *arguments],
+    program = Path(__file__).parents[1] / f"programs/{name}.py"
+    return host.start([sys.executable, str(program), *arguments],
                       name, has_key=False, env={"PYTHONPATH": str(library)}, **how)
 
 

@@ -10,7 +10,7 @@ import net as daemons
 import pytest
 from net import BIN, SLOW
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 CC = shlex.split(os.environ.get("CC") or "cc")
 once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
 # Link-time optimization compiles a file again for each program. The library's own files keep it,

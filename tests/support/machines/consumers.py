@@ -9,7 +9,7 @@ from pathlib import Path
 
 from net import BIN, PEER, wait_until
 
-LIBRARY_READER = str(Path(__file__).with_name("library_reader.py"))
+LIBRARY_READER = str(Path(__file__).parents[1] / "programs/library_reader.py")
 NO_CLIENTS = {"control.clients": "no"}  # neither serves clients nor is one
 HOOK = """exec >"$1"
 printf '{"origin":"%s",' "$SEEDPEER_ORIGIN"
