@@ -1,0 +1,69 @@
+"""The programs of docs/library.md work with the daemon that the page starts for tests."""
+
+import errno
+import re
+import sys
+from pathlib import Path
+
+import pytest
+from net import BIN, SLOW, free_port
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE = (ROOT / "docs/library.md").read_text(encoding="utf-8")
+SOURCE = ROOT / "docs/examples/price.c"
+pytestmark = pytest.mark.skipif(SLOW > 1, reason="the examples load the plain library")
+
+
+def block(language, containing=""):
+    return next(text for text in re.findall(rf"```{language}\n(.*?)```", PAGE, re.S)
+                if containing in text)
+
+
+def on_loopback(text):
+    return text.replace(":5400", f":{free_port('127.0.0.1')}")
+
+
+def with_the_daemon(net, commands):
+    """Runs the commands in the shell of "Testing your program", and returns their output."""
+    start = on_loopback(block("sh")).replace("seedpeer-", f"{BIN}/").replace("$(mktemp -d)", ".")
+    done = net.run("bash", "-ec", f"trap 'kill $(jobs -p) || :; wait' EXIT\n"
+                   f"{start}{commands}", timeout=90,
+                   env={"PYTHONPATH": f"{BIN}/lib", "LD_LIBRARY_PATH": f"{BIN}/lib"})
+    assert done.returncode == 0, done.stderr.decode()
+    return done.stdout.decode()
+
+
+def test_the_asyncio_program(net):
+    (net.directory / "main.py").write_text(block("python", "asyncio.run"))
+    assert with_the_daemon(net, f"{sys.executable} main.py") == "1 of 1 member confirmed\nb'250'\n"
+
+
+def test_the_c_program(net):
+    assert block("c") in SOURCE.read_text()
+    net.run("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", SOURCE, "-o", "price",
+            f"-I{ROOT}/include", f"-L{BIN}/lib", "-lseedpeer", check=True)
+    printed = with_the_daemon(net, """./price office tea || echo status $?
+        ./price &
+        until [ -S price.sock ]; do sleep 0.05; done
+        ./price office tea""")
+    assert printed.split("\n") == ["office: ok ", "office: no-handler ", "status 1",
+                                   "office: ok ", "office: ok 250", ""]
+
+
+def test_the_network_in_one_process(net):
+    done = net.run(sys.executable, "-c", on_loopback(block("python", 'seed="a"')),
+                   env={"PYTHONPATH": f"{BIN}/lib"}, timeout=60)
+    assert done.stdout == b"b'hello'\n", done.stderr.decode()
+
+
+def test_the_errors_without_a_daemon(net):
+    (net.directory / "main.py").write_text("""import seedpeer
+with seedpeer.Peer({"wait": "100ms"}) as peer:
+    for call in peer.get, peer.delete, peer.publish, peer.confirm, peer.query, peer.last_number:
+        try:
+            call("a")
+        except OSError as error:
+            print(error.errno)
+""")
+    printed = with_the_daemon(net, f"kill $daemon; wait $daemon; {sys.executable} main.py")
+    assert list(map(int, printed.split())) == [errno.EIO] * 2 + [errno.EAGAIN] * 4
