@@ -157,7 +157,8 @@ def test_a_confirmed_upload_warns_if_it_is_the_only_copy(net):
 
 
 @slow
-def test_a_get_shows_progress_survives_a_restart_and_follows_the_key(net):
+def test_a_get_shows_progress_survives_a_restart_and_follows_the_key(net, monkeypatch):
+    monkeypatch.setenv("TERM", "xterm")
     host, _ = without_holder(net)
     screen, terminal = pty.openpty()
     process = start(host, f"download a --wait {T} 2>{os.ttyname(terminal)}")
