@@ -191,7 +191,7 @@ SCHEMA = {
                     "require_signed": boolean, "values": boolean, "ids": boolean, "marks": boolean,
                     "ttl": boolean, "sums": boolean, "brief": boolean,
                     "repeats": boolean, "files": boolean, "versions": boolean,
-                    "copies": boolean,
+                    "copies": boolean, "cut_off": boolean,
                     "time": integer(0, SEQ_MAX)}),
     "Liveliness": ({"nonce": nonce}, {"files": boolean}),
     "Liveliness Reply": ({"nonce": nonce, "address": address,

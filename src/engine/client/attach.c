@@ -90,7 +90,7 @@ static enum offer judge(struct attach *a, const struct msg_peer_reply *m,
 {
 	a->daemon = m->id;
 	a->has_neighbor = m->neighbors > 0;
-	a->is_sole = m->sole;
+	a->is_cut_off = m->cut_off;
 	a->takes_ttl = m->ttl;
 	a->takes_repeats = m->repeats;
 	a->takes_files = m->files;

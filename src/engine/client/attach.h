@@ -33,7 +33,7 @@ struct attach {
 	bool takes_copies;   /* of deferred messages */
 	unsigned connections; /* counts those that a daemon has answered */
 	bool has_neighbor;
-	bool is_sole;     /* its network has no other machine */
+	bool is_cut_off;  /* it has none, and may not be the only machine */
 	bool denied;      /* a daemon's socket is closed to this user */
 	bool limited;     /* the connection is to the socket for readers */
 	bool met_readers; /* a socket for readers exists, so a retry may work */

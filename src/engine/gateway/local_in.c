@@ -86,8 +86,8 @@ static void on_follow(struct host *h, struct guest *g,
 		.files = true,
 		.versions = true,
 		.copies = h->is_daemon,
-		.sole = h->is_daemon && h->now.single &&
-			machines_count(h->me) <= 1,
+		.cut_off = h->is_daemon && hub_neighbor_count(h->me->hub) == 0 &&
+			   (!h->now.single || machines_count(h->me) > 1),
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {

@@ -59,8 +59,7 @@ static void warn_if_cut_off(const struct peer *p)
 {
 	struct attach a = { .hasty = true };
 
-	if (p->run.attached && attach_probe(p->profile, &a) &&
-	    !a.has_neighbor && !a.is_sole)
+	if (p->run.attached && attach_probe(p->profile, &a) && a.is_cut_off)
 		complain("peer: warning: the local daemon has no neighbor, so "
 			 "messages may be missing\n");
 }
