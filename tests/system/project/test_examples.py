@@ -544,6 +544,20 @@ def test_the_rolling_restart_stops_at_the_first_failure(net, three, reader):
     assert (net.directory / "restarts").read_text() == "\n" * 5
 
 
+@once
+@pytest.mark.parametrize("program", ["peer", "deploy"])
+def test_the_commands_that_no_test_runs_have_only_options_that_exist(net, program):
+    pages = "".join(page.read_text(encoding="utf-8")
+                    for page in [ROOT / "README.md", *ROOT.glob("docs/*.md")])
+    commands = re.findall(rf"(?:seedpeer-|(?<!local/)bin/){program}( [^`|;&'\"\n]*)", pages)
+    used = set(re.findall(r" (--[a-z-]+)", "".join(commands)))
+    usage = net.run(daemons.BIN / program, "--help", check=True).stdout.decode()
+    if program == "deploy":  # only its manual page has all options
+        usage += (ROOT / "docs/man/seedpeer-deploy.1").read_text().replace("Fl -", "--")
+    unknown = used - set(re.findall(r"--[a-z-]+", usage))
+    assert used and not unknown
+
+
 def test_the_targets_of_six_common_jobs_have_at_most_25_lines():
     shown = dict(step for steps in recipes("rollouts").values() for step in steps)
     assert sum(shown[f"cat {name}.target"].count("\n")
