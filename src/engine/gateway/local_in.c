@@ -7,6 +7,7 @@
 #include "io/os/clock.h"
 #include "io/transport/distance.h"
 #include "engine/member/publisher.h"
+#include "engine/member/seeds.h"
 #include "engine/values/machines.h"
 
 #include <stdlib.h>
@@ -65,6 +66,14 @@ static bool has_place(const struct host *h, const struct guest *g,
 							   : SHARE_PUBLISHER);
 }
 
+/* Only the seeds can confirm that a network has no other machine. */
+static bool is_cut_off(const struct member *me)
+{
+	return hub_neighbor_count(me->hub) == 0 &&
+	       (seeds_company(me->seeds) != COMPANY_NONE ||
+		machines_count(me) > 1);
+}
+
 static void on_follow(struct host *h, struct guest *g,
 		      const struct msg_follow *m)
 {
@@ -86,8 +95,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.files = true,
 		.versions = true,
 		.copies = h->is_daemon,
-		.cut_off = h->is_daemon && hub_neighbor_count(h->me->hub) == 0 &&
-			   (!h->now.single || machines_count(h->me) > 1),
+		.cut_off = h->is_daemon && is_cut_off(h->me),
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {

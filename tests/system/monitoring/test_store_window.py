@@ -74,6 +74,13 @@ def test_receive_does_not_warn_on_the_only_machine(net):
     assert (done.returncode, done.stdout, done.stderr) == (0, b"sale\n", b"")
 
 
+def test_receive_warns_on_a_new_machine_that_reaches_no_seed(net):
+    net.start_seeds(1)[0].kill()
+    host = JournalHost(net).up()
+    host.send(["sale"])
+    assert b"messages may be missing" in host.run("receive", "--wait=0.2").stderr
+
+
 def test_receive_does_not_wait_long_for_a_frozen_daemon_to_name_its_neighbors(net):
     net.start_seeds(1)
     host = JournalHost(net).up()
