@@ -59,6 +59,15 @@ struct record machines_total(struct bytes records)
 	return (struct record){ 0 };
 }
 
+bool machines_total_is_from(const struct record *total,
+			    const struct identity *id)
+{
+	return total->version != 0 && total->version == id->incarnation &&
+	       (total->writer.n == 0 ||
+		is_same_word(addr_text(&id->addr).s, total->writer.at,
+			     total->writer.n));
+}
+
 /* Compares keys and reads only a match: a round calls this for each machine. */
 bool machine_find(struct bytes records, const char *name,
 		  struct member_record *out)

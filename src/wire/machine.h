@@ -6,7 +6,8 @@
 #include "wire/record.h"
 
 /* A daemon's list of machines also has the total of its table, as the data of a
- * record with this key. Its version is the daemon's incarnation. */
+ * record with this key. Its version is the daemon's incarnation, and its writer
+ * the daemon's address; before 0.10.0 that is empty. */
 #define MACHINES_TOTAL "total"
 
 struct machine_key {
@@ -24,6 +25,10 @@ struct machine_data machine_data(const struct addr *address, const char *tags);
 bool machine_next(struct bytes *rest, struct member_record *out);
 /* Returns that record, or one without data. */
 struct record machines_total(struct bytes records);
+/* Returns whether that record is from this run. Two machines can start in the
+ * same millisecond, so the incarnation alone does not tell. */
+bool machines_total_is_from(const struct record *total,
+			    const struct identity *id);
 /* Finds the machine of that name, and returns whether there is one. */
 bool machine_find(struct bytes records, const char *name,
 		  struct member_record *out);

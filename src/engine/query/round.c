@@ -217,7 +217,7 @@ static const uint8_t *unasked_total(const struct round *r)
 
 	for (const struct task *t = r->tasks; t < r->tasks + r->total; t++)
 		if (t->result.has_counts &&
-		    t->listed.id.incarnation == own.version)
+		    machines_total_is_from(&own, &t->listed.id))
 			return NULL;
 	return own.data.at;
 }

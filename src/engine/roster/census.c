@@ -30,7 +30,7 @@ struct census {
 	int64_t dial_ms;
 	enum census_depth depth;
 	int64_t start_ms;
-	uint64_t local; /* the incarnation of the local daemon, or 0 */
+	struct record local; /* the local daemon's total, which names its run */
 	bool certain; /* as in the snapshot */
 	bool crawls;
 	bool patient;  /* it uses the configured timeouts */
@@ -230,7 +230,8 @@ static void find_undialable(struct census *c, const struct probe *v, size_t n)
 	const struct probe *local = NULL;
 
 	for (const struct probe *p = v; p < v + n && c->certain; p++)
-		if (p->error == ERR_OK && p->found.id.incarnation == c->local)
+		if (p->error == ERR_OK &&
+		    machines_total_is_from(&c->local, &p->found.id))
 			local = p;
 	for (const struct probe *p = v; p < v + n && local != NULL; p++)
 		if (p->absent != NULL && p->error != ERR_OK)
@@ -324,8 +325,7 @@ static void add_suspects(const struct census *c, struct buf *targets)
 		const struct member_record *m = &all.v[i];
 		const struct member_record *machine = find_machine(c, m);
 
-		if (targets->len > 0 && c->local != 0 &&
-		    m->id.incarnation == c->local)
+		if (targets->len > 0 && machines_total_is_from(&c->local, &m->id))
 			buf_add(targets, m, sizeof *m); /* for its neighbors */
 		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
 					snapshot_by_address(m, machine) == 0))
@@ -438,7 +438,7 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 {
 	struct census c = { .options = o,
 			    .depth = depth,
-			    .local = machines_total(machines).version,
+			    .local = machines_total(machines),
 			    .greeting = { o->keys, .role = CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
 	struct buf known = { 0 };

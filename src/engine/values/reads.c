@@ -49,7 +49,8 @@ bool values_select(struct values *v, uint64_t *position,
 		   const struct key_filter *f, struct buf *out)
 {
 	bool machines = *f->text == MACHINE_MARK;
-	uint64_t run = machines ? hub_self(v->me->hub).incarnation : 0;
+	struct identity self =
+		machines ? hub_self(v->me->hub) : (struct identity){ 0 };
 	const struct value_table *t = hub_lock_values(v->me->hub);
 	size_t end = out->len + RECORDS_PART_BYTES;
 	int effort = SEARCH_EFFORT;
@@ -63,10 +64,13 @@ bool values_select(struct values *v, uint64_t *position,
 	more = *position < t->serial;
 	if (!more && machines) {
 		struct hash total = table_total(t);
+		char address[ADDR_TEXT_MAX];
 
+		addr_format(&self.addr, address);
 		record_add(out,
 			   &(struct record){ .key = text_of(MACHINES_TOTAL),
-					     .version = run,
+					     .writer = text_of(address),
+					     .version = self.incarnation,
 					     .data = { total.b, HASH_BYTES } });
 	}
 	hub_unlock_values(v->me->hub);

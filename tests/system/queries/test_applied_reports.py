@@ -6,7 +6,7 @@ import signal
 import time
 
 import pytest
-from machine_helpers import is_listed
+from machine_helpers import gather, is_listed
 from net import PEER, Terminal, free_port, wait_until
 from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
 from value_host import WITH_HOOK, as_import, record, single, value_link, values_frame
@@ -113,6 +113,23 @@ def test_a_selected_member_is_compared_with_the_asker(net, has_key):
     wait_until(lambda: is_listed(net, b.listen), 30)
     c = with_hook(net, "c", security__require_signed="yes", security__sign="yes").up()
     roll_out(c, "--machine=b")
+    assert a.run("--put", "app.k", "which b does not accept").returncode == 0
+    status, _, summary = Command(a, has_key, "--applied", "--machine=b").texts()
+    assert status == 1 and "not all hold the same values" in summary
+
+
+@both_paths
+def test_a_member_that_started_in_the_same_millisecond_is_not_the_asker(net, clock, has_key):
+    clock.freeze(0)
+    fleet(net)
+    a = with_hook(net, "a")
+    b = with_hook(net, "b", security__require_signed="yes", security__sign="yes")
+    a.env = b.env = clock.env
+    gather(net, b)
+    a.up()
+    c = with_hook(net, "c", security__require_signed="yes", security__sign="yes").up()
+    roll_out(c, "--machine=b")
+    assert a.status()["incarnation"] == b.status()["incarnation"]
     assert a.run("--put", "app.k", "which b does not accept").returncode == 0
     status, _, summary = Command(a, has_key, "--applied", "--machine=b").texts()
     assert status == 1 and "not all hold the same values" in summary
