@@ -241,6 +241,11 @@ for version in "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0":
 EXPECTED["0.9.0"] = {
     "test_calls.py::test_any_web_server_can_answer":
         "it compares the request line, which now says HTTP/1.1; answers in HTTP/1.0 still work",
+    "test_deploy_trial.py::test_a_full_disk_is_measured_and_not_read_from_the_error":
+        "as with 0.8.0, a trial moves on if prepare names a full disk",
+    **dict.fromkeys(["test_name_server.py::test_a_machine_reboots_without_a_name_server",
+                     "test_name_server.py::test_root_writes_no_addresses_through_another_users_link"
+                     ], "it counts the files addresses-*, of which each seed now has two"),
 }
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
