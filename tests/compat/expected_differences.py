@@ -248,6 +248,8 @@ EXPECTED["0.9.0"] = {
                      ], "it counts the files addresses-*, of which each seed now has two"),
 }
 
+EXPECTED["0.10.0"] = {}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
 NOT_RUN = {
