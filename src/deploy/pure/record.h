@@ -76,6 +76,7 @@ struct record {
 	char name[TARGET_NAME_MAX + 1];
 	bool damaged;
 	int64_t aged_ms; /* when aside_expire last counted an hour */
+	unsigned logged_steps; /* of the attempt; see step_log_failure */
 	struct record *next;
 };
 

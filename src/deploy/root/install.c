@@ -8,6 +8,7 @@
 #include "deploy/root/signers.h"
 #include "deploy/root/stage.h"
 #include "deploy/root/stand_in.h"
+#include "deploy/root/step_log.h"
 #include "deploy/root/trust.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
@@ -358,6 +359,7 @@ void install_roll_back(struct installer *in, struct record *r)
 	char trouble[ERROR_MAX];
 
 	FORMAT(trouble, "%s", restored ? "" : error_text());
+	step_log_failure(in->config, r, true);
 	line_down = has_files && blame_line(in, r, trouble);
 	report(r, trouble, line_down);
 	if (line_down) {
@@ -438,6 +440,7 @@ static enum outcome fail(struct installer *in, struct record *r,
 		record_set_final(r);
 	/* A commit that failed in its sync may be on the disk nevertheless. */
 	records_save(&in->records, r);
+	step_log_failure(in->config, r, false);
 	install_roll_back(in, r);
 	if (record_is_final(r, r->attempt.release.serial))
 		return OUTCOME_FINAL;
@@ -487,7 +490,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 		return OUTCOME_FAILED;
 	}
 	if (release->serial != r->attempt.release.serial) {
-		r->interruptions = 0;
+		r->interruptions = r->logged_steps = 0;
 		*r->result.aside = *r->contact = '\0';
 	} else {
 		FORMAT(earlier, "%s", r->cause);

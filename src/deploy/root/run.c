@@ -10,7 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT_TAIL 300
+#define OUTPUT_TAIL 300 /* in an error, which all machines store */
+#define KEPT_TAIL 16384
 #define BOOT_TIMEOUT_MS 120000
 #define SHUTDOWN_WAIT_MS (SHUTDOWN_NEAR_MS + 60000) /* logind may delay it */
 #define SHUTDOWN_PAUSE_MS 500
@@ -19,6 +20,8 @@
 #define HEALTH_PAUSE_MAX_MS 1000
 
 static int stop_fd = -1;
+static struct buf printed; /* by the last program */
+static struct step_failure failure;
 
 void run_stop_at(int fd)
 {
@@ -42,16 +45,19 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 			     .stop_fd = stop_fd,
 			     .dies_with_us = true,
 			     .keeps_children = true,
-			     .tail_max = OUTPUT_TAIL };
+			     .tail_max = KEPT_TAIL };
 	struct spawn_end end;
 	const char *tail, *colon;
+	size_t n;
 
+	buf_free(&printed);
 	if (spawn_run(&how, &end) != ERR_OK)
 		return FAIL("cannot run %s: %m", argv[0]);
-	tail = allocated((char *)buf_text(&end.errors));
-	typed_trim(&tail, &end.errors.len);
-	text_escape(output, ERROR_MAX, tail, end.errors.len);
-	buf_free(&end.errors);
+	printed = end.errors;
+	n = MIN(printed.len, OUTPUT_TAIL);
+	tail = (char *)allocated((char *)buf_text(&printed)) + printed.len - n;
+	typed_trim(&tail, &n);
+	text_escape(output, ERROR_MAX, tail, n);
 	colon = *output != '\0' ? ": " : "";
 	if (end.timed_out || end.undead)
 		return FAIL("timed out%s%s", colon, output);
@@ -135,20 +141,37 @@ void run_exit_at_shutdown(void)
 	error_set("%s", error);
 }
 
+struct step_failure *run_failure(void)
+{
+	return &failure;
+}
+
 static bool run_within(const struct target *t, enum step step, int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
+	int64_t deadline_ms = clock_ms() + ms;
 	char output[ERROR_MAX];
+	bool ok = *argv[2] == '\0' || run_program(argv, NULL, 0, ms, output);
 
-	if (*argv[2] == '\0' || run_program(argv, NULL, 0, ms, output))
+	/* As in run_health, a run that was cut short replaces no other. */
+	if (ok || clock_left(deadline_ms) > 0)
+		buf_free(&failure.output);
+	if (ok)
 		return true;
+	if (failure.output.len == 0)
+		buf_add(&failure.output, printed.data, printed.len);
+	failure.step = step;
 	run_exit_at_shutdown();
 	return FAIL("%s: %s", step_name(step), error_text());
 }
 
 bool run_step(const struct target *t, enum step step)
 {
-	return t == NULL || run_within(t, step, t->timeout_ms);
+	bool ok = t == NULL || run_within(t, step, t->timeout_ms);
+
+	if (step == STEP_HEALTH) /* a single run fails no release */
+		buf_free(&failure.output);
+	return ok;
 }
 
 bool run_health(const struct target *t)

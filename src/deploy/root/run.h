@@ -6,6 +6,11 @@
 
 #define SYSTEM_CONFIG "/etc/seedpeer/config.ini"
 
+struct step_failure {
+	enum step step;
+	struct buf output; /* its last 16 KiB */
+};
+
 /* Returns whether systemd runs the daemons of this configuration. */
 bool run_has_services(const char *config);
 /* Runs a program. Its error, and `output`, have the end of what it printed. */
@@ -28,5 +33,8 @@ void run_exit_at_shutdown(void);
 bool run_step(const struct target *t, enum step step);
 /* Repeats `health` until it passes, or its timeout has expired. */
 bool run_health(const struct target *t);
+/* Returns the last step, and its output if it has failed a release. The caller
+ * frees that before the next step. */
+struct step_failure *run_failure(void);
 
 #endif

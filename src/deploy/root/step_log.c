@@ -1,0 +1,35 @@
+#include "deploy/root/step_log.h"
+
+#include "deploy/root/run.h"
+#include "deploy/root/trust.h"
+
+#include <sys/param.h>
+
+/* Even if each byte is escaped, a line stays below PIPE_BUF. Neither another
+ * writer nor the journal then splits it, so no part can pose as a line. */
+#define PIECE_MAX 900
+
+void step_log_failure(const char *config, struct record *r, bool restoring)
+{
+	static struct config c;
+	struct step_failure *f = run_failure();
+	unsigned bit = 1U << (f->step + (restoring ? STEPS : 0));
+	bool due = f->output.len > 0 && (r->logged_steps & bit) == 0 &&
+		   trust_config(config, &c) && c.log.data;
+	char line[4 * PIECE_MAX + 1];
+
+	r->logged_steps |= due ? bit : 0;
+	for (size_t at = 0, n; due && at < f->output.len; at += MAX(n, 1)) {
+		const char *text = f->output.data + at;
+		const char *feed = memchr(text, '\n', f->output.len - at);
+
+		n = feed != NULL ? (size_t)(feed - text) : f->output.len - at;
+		n = MIN(n, PIECE_MAX);
+		text_escape(line, sizeof line, text, n);
+		if (n > 0)
+			(void)fprintf(stderr, "deploy: %s: %s%s> %s\n", r->name,
+				      restoring ? "restoring: " : "",
+				      step_name(f->step), line);
+	}
+	buf_free(&f->output);
+}
