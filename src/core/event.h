@@ -32,6 +32,7 @@ enum event_kind {
 	EV_DOWN,     /* a link broke */
 	EV_CHECKED,  /* the answer to EF_CHECK */
 	EV_FULL, /* a link did not take what it was to send, or is far behind */
+	EV_SLOW, /* a link is slow; repeated, with its progress, while it trails */
 	EV_DRAINED,   /* the answer to EF_WATCH */
 	EV_OUTPUT,    /* the user's own output became slow, or has caught up */
 	EV_SUBSCRIBE, /* a consumer has started; allowed before EV_START */
@@ -122,6 +123,7 @@ struct event {
 		int64_t since_ms; /* EV_SUBSCRIBE: when */
 		uint16_t port;    /* EV_MOVE */
 		struct addr dial; /* EV_DIAL */
+		uint64_t sent;    /* EV_SLOW: bytes, since the link began */
 		bool single;      /* EV_SINGLE */
 		const struct ev_restore *restore;
 		bool accept_standbys; /* EV_SYNC: ends awaits_daemon */

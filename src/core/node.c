@@ -257,6 +257,9 @@ static void on_link_event(struct step *s, const struct event *ev)
 		gossip_link_full(s, ev->link);
 		exchange_link_full(s, ev->link);
 		break;
+	case EV_SLOW:
+		trail_on_slow(s, ev->link, ev->sent);
+		break;
 	case EV_DRAINED:
 		gossip_link_drained(s, ev->link);
 		exchange_link_drained(s, ev->link);
@@ -330,6 +333,7 @@ static bool concerns_membership(const struct event *ev)
 	case EV_TRICKLE:
 	case EV_MUTE:
 	case EV_FULL:
+	case EV_SLOW:
 	case EV_DRAINED:
 	case EV_OUTPUT:
 	case EV_PUBLISH:
@@ -402,6 +406,7 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 	case EV_DOWN:
 	case EV_CHECKED:
 	case EV_FULL:
+	case EV_SLOW:
 	case EV_DRAINED:
 		on_link_event(&s, ev);
 		break;
@@ -482,6 +487,18 @@ int64_t node_window_ms(const struct node *n, int64_t now_ms)
 	struct step s = look_at(n, now_ms);
 
 	return window_ms(&s);
+}
+
+link_set node_trailing(const struct node *n)
+{
+	return n->g.trailing;
+}
+
+int64_t node_hold_ms(const struct node *n, link_set links, bool forwards)
+{
+	struct step s = look_at(n, 0);
+
+	return trail_hold_ms(&s, links, forwards);
 }
 
 struct value_table *node_values(struct node *n)

@@ -19,6 +19,11 @@
  * random step of up to this much (R24). */
 #define INCARNATION_STEP (UINT64_C(1) << 24)
 
+/* A link is slow (EV_SLOW) if waiting for it for SLOW_SPAN_MS in all has moved
+ * less than this. */
+#define FAST_BYTES_PER_MS 4000
+#define SLOW_SPAN_MS 200
+
 struct node;
 struct value_table;
 
@@ -107,6 +112,13 @@ struct node_stats node_stats(const struct node *n);
 /* Returns the time in which half a store of messages is published, at most
  * max_age; or -1 if too few are stored to tell. Takes O(stored messages). */
 int64_t node_window_ms(const struct node *n, int64_t now_ms);
+/* Returns the links whose neighbors trail the others. Their messages wait in the
+ * store, so new ones do not add to their backlog. */
+link_set node_trailing(const struct node *n);
+/* Returns until when a publisher, or a thread that `forwards`, must wait so
+ * that the store does not overtake one of these links. Their progress can end
+ * the wait sooner. */
+int64_t node_hold_ms(const struct node *n, link_set links, bool forwards);
 /* For a node with values. After a change of the table, EV_VALUES is due. */
 struct value_table *node_values(struct node *n);
 struct value_setting; /* see core/value_verdict.h */

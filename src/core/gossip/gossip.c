@@ -48,6 +48,7 @@ void gossip_free(struct step *s)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		free(s->g->links[i].answers.v);
 		want_backlog_forget_link(s, i);
+		trail_end(s, i);
 	}
 }
 
@@ -120,6 +121,8 @@ static link_set spread(struct step *s, struct origin *r, const struct slice *v,
 		gossip_send(s, others, v, way->flags, way->hops);
 		return others;
 	}
+	if (s->g->trailing != 0)
+		eager &= (link_set)~trail_defer(s, r, v, eager);
 	gossip_send(s, eager, v, way->flags, way->hops);
 	have_add(s, r, v, (link_set)(others & ~eager));
 	return eager;
@@ -321,8 +324,11 @@ static bool on_news(struct step *s, struct origin *r, uint8_t slot,
 		if ((p.announced & link_bit(i)) != 0)
 			settled_note(r, i, v->first, v->last);
 	way.hear = likely_holders(s, r, v);
-	if (live)
+	if (live) {
 		way.hear |= tree_on_news(s, r, slot, v);
+		r->fetched = recovery;
+		trail_on_news(s, r, slot, (p.announced & link_bit(slot)) != 0);
+	}
 	way.have = (link_set)(p.announced | link_bit(slot));
 	sent = spread(s, r, v, &way);
 	n->stats.forwarded += sent != 0 ? slice_count(v) : 0;
@@ -539,6 +545,7 @@ void gossip_link_down(struct step *s, uint8_t slot)
 	want_backlog_forget_link(s, slot);
 	find_link_down(s, slot);
 	have_forget_link(s, slot);
+	trail_end(s, slot);
 	settled_link_down(s, slot);
 	tree_link_down(s, slot);
 	pull_link_down(s, slot);
@@ -563,6 +570,7 @@ void gossip_link_full(struct step *s, uint8_t slot)
 		return;
 	l->has = l->again = (struct span){ 0 };
 	have_forget_link(s, slot);
+	trail_end(s, slot);
 	tree_link_down(s, slot);
 	sync_pump(s);
 }
@@ -577,6 +585,7 @@ void gossip_link_drained(struct step *s, uint8_t slot)
 		have_walk_on(s, slot);
 	}
 	answer_more(s, slot);
+	trail_on_drained(s, slot);
 	sync_pump(s);
 }
 

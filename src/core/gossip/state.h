@@ -58,6 +58,31 @@ struct want_backlog {
 	int64_t tried_ms; /* time of the last retry */
 };
 
+/* What a trailing neighbor lacks of one run: the messages from `next` on. */
+struct lag {
+	struct identity run;
+	uint64_t first, next; /* first .. next - 1 were sent without a gap */
+	bool fetches;         /* it asks for them, so they are not sent */
+};
+
+enum trail_rate { PACE_ANY, PACE_FAST, PACES };
+
+/* The state of trail.c for one link. All zero unless the link trails. */
+struct trail {
+	struct lag *v;
+	unsigned n, cap, turn;
+	struct store_point {
+		uint64_t place, offset; /* as in struct stored */
+	} oldest;                       /* that the neighbor lacks */
+	uint64_t sent;                  /* of the last EV_SLOW */
+	uint64_t moved, fetched, credited; /* bytes of progress */
+	int64_t begun_ms, progress_ms;
+	struct trail_pace {
+		int64_t due_ms;     /* until then it has kept up the rate */
+		int64_t release_us; /* until then the stream waits for it */
+	} paces[PACES];
+};
+
 /* The gossip state of one link, such as acknowledgements and its tree role. */
 struct feed {
 	/* Own messages that were queued on the link without a gap. A span is
@@ -90,6 +115,7 @@ struct feed {
 	uint64_t look_run; /* the number of the run that it names */
 	struct walk walk;
 	struct answers answers;
+	struct trail trail;
 };
 
 struct find {
@@ -179,6 +205,8 @@ struct gossip {
 	struct audit audit;
 	struct feed links[LINK_SLOTS];
 	link_set behind;      /* get no messages until drained */
+	link_set trailing;    /* get messages from the store: see trail.c */
+	bool overtaken;       /* this peer lacks half a store itself */
 	link_set lazy;        /* their lazy_until may be in the future */
 	uint64_t taken_since; /* see struct node_options */
 	struct evicted_runs evicted_runs;

@@ -201,12 +201,15 @@ bool link_wait_room(struct link *l, size_t high, int64_t since_ms,
 	mutex_lock(&l->mu);
 	l->waiters++;
 	while (!has_room_locked(l, high)) {
-		int64_t moved = MAX(l->moved_ms, since_ms);
+		int64_t moved = MAX(l->moved_ms, since_ms), now_ms = clock_ms();
 		int64_t until = MIN(moved + stall_ms, deadline_ms);
+		uint64_t sent = l->sent;
 
-		if (clock_ms() >= until)
+		if (now_ms >= until)
 			break;
 		cond_wait_until(&l->room, &l->mu, until);
+		l->waited_ms += (uint64_t)(MIN(clock_ms(), until) - now_ms);
+		l->waited_bytes += l->sent - sent;
 		/* Who woke up this late was stopped or starved himself, and
 		 * his writer with him: that says nothing about the link. */
 		if (clock_ms() - until > stall_ms)
@@ -216,6 +219,29 @@ bool link_wait_room(struct link *l, size_t high, int64_t since_ms,
 	l->waiters--;
 	mutex_unlock(&l->mu);
 	return room;
+}
+
+bool link_is_slow(struct link *l, int64_t span_ms, uint64_t bytes_per_ms)
+{
+	bool slow = false;
+
+	mutex_lock(&l->mu);
+	if (l->waited_ms >= (uint64_t)span_ms) {
+		slow = l->waited_bytes < l->waited_ms * bytes_per_ms;
+		l->waited_ms = l->waited_bytes = 0;
+	}
+	mutex_unlock(&l->mu);
+	return slow;
+}
+
+uint64_t link_sent(struct link *l)
+{
+	uint64_t sent;
+
+	mutex_lock(&l->mu);
+	sent = l->sent;
+	mutex_unlock(&l->mu);
+	return sent;
 }
 
 /* Little is left of a watched outbox. Who is leaving needs no more. */

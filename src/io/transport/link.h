@@ -85,6 +85,7 @@ struct link {
 	uint64_t sent;             /* (q) bytes since the start: progress, */
 	int64_t moved_ms;          /* (q) and when there was some last */
 	unsigned waiters;          /* (q) on room */
+	uint64_t waited_ms, waited_bytes; /* (q) see link_is_slow */
 	bool watched;              /* (q) drained is to be called */
 	bool flushing;             /* (q) */
 	bool stuck; /* (q) the kernel took less than all: the writer's turn */
@@ -149,6 +150,11 @@ size_t link_backlog(struct link *l);
  * from since_ms at the earliest, or at the deadline. */
 bool link_wait_room(struct link *l, size_t high, int64_t since_ms,
 		    int64_t stall_ms, int64_t deadline_ms);
+/* Tells whether the link has moved less than that rate while it was waited for.
+ * It judges each span_ms of waiting once, and says false in between. */
+bool link_is_slow(struct link *l, int64_t span_ms, uint64_t bytes_per_ms);
+/* Returns the bytes that the kernel has taken so far. */
+uint64_t link_sent(struct link *l);
 /* Calls `drained` once, as soon as LINK_LOW or less is queued; also if it is
  * already. The
  * writer thread calls it, holding no lock; not for a link that is finishing,

@@ -50,6 +50,10 @@ void gossip_send(struct step *s, link_set to, const struct slice *v,
 struct budget {
 	uint64_t messages, bytes;
 };
+/* Returns as many of first .. last as the entry holds and the budget allows,
+ * and deducts them. The entry must hold `first`. */
+struct slice gossip_take(const struct stored *e, uint64_t first, uint64_t last,
+			 struct budget *left);
 /* Resends the first of these messages and those that follow it in its batch,
  * and deducts them from the budget. Returns their number, or 0 if the first is
  * not stored. */

@@ -43,28 +43,34 @@ void gossip_send(struct step *s, link_set to, const struct slice *v,
 	e->send.hops = hops;
 }
 
+struct slice gossip_take(const struct stored *e, uint64_t first, uint64_t last,
+			 struct budget *left)
+{
+	struct slice v = { e->v.batch, first, first };
+
+	while (v.last <= e->v.last && v.last <= last && left->messages > 0 &&
+	       left->bytes > 0) {
+		uint32_t bytes = batch_body_bytes(v.batch, v.last++);
+
+		left->messages--;
+		left->bytes -= bytes < left->bytes ? bytes : left->bytes;
+	}
+	v.last--;
+	return v;
+}
+
 uint64_t gossip_resend(struct step *s, link_set to, const struct origin *r,
 		       const struct span *what, struct budget *left)
 {
 	const struct stored *e = store_find(r, what->first);
 	struct slice v;
-	uint64_t n = 0;
 
 	if (e == NULL)
 		return 0;
-	v = (struct slice){ e->v.batch, what->first, what->first };
-	while (v.last <= e->v.last && v.last <= what->last &&
-	       left->messages > 0 && left->bytes > 0) {
-		uint32_t bytes = batch_body_bytes(v.batch, v.last++);
-
-		left->messages--;
-		left->bytes -= bytes < left->bytes ? bytes : left->bytes;
-		n++;
-	}
-	v.last--;
-	if (n > 0)
+	v = gossip_take(e, what->first, what->last, left);
+	if (v.last >= v.first)
 		gossip_send(s, to, &v, FRAME_RECOVERY, e->came.hops);
-	return n;
+	return v.last + 1 - v.first;
 }
 
 void gossip_watch(struct step *s, uint8_t slot)

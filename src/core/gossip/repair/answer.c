@@ -78,7 +78,8 @@ static void queue(struct step *s, uint8_t slot, const struct range_list *list)
 	if (n < list->n)
 		s->n->stats.rejected++;
 	for (size_t i = 0; i < n; i++)
-		if (!waits(a, before, &list->v[i]))
+		if (!trail_on_request(s, slot, &list->v[i]) &&
+		    !waits(a, before, &list->v[i]))
 			a->v[a->n++] = list->v[i];
 }
 
@@ -236,5 +237,6 @@ void answer_get_data(struct step *s, uint8_t slot, const struct msg_get_data *m)
 	}
 	s->n->stats.rejected += unknown;
 	queue(s, slot, &m->ranges);
+	trail_update(s, slot);
 	answer(s, slot);
 }

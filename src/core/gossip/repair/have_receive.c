@@ -82,5 +82,6 @@ void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 		s->g->resumes = false;
 		wants_hurry(&s->g->wants, s->now);
 	}
+	trail_update(s, slot);
 	pull_pump(s);
 }

@@ -96,6 +96,31 @@ void answer_get_data(struct step *s, uint8_t slot,
 /* Continues with the ranges that did not fit into the outbox. */
 void answer_more(struct step *s, uint8_t slot);
 
+/* --- trail.c: neighbors that are slower than the stream ------------------- */
+
+/* Lets the link trail, or notes its progress if it does already. */
+void trail_on_slow(struct step *s, uint8_t slot, uint64_t sent);
+/* Notes new, stored messages. Returns the links of `eager` that get them
+ * later; those must be sent an announcement. */
+link_set trail_defer(struct step *s, const struct origin *r,
+		     const struct slice *v, link_set eager);
+/* Notes a requested range. Returns true if it needs no answer, because it is on
+ * its way. A request for recent messages far back lets the link trail. */
+bool trail_on_request(struct step *s, uint8_t slot, const struct range *v);
+void trail_on_drained(struct step *s, uint8_t slot);
+/* Call it after the neighbor has announced, requested or pruned something. */
+void trail_update(struct step *s, uint8_t slot);
+void trail_end(struct step *s, uint8_t slot);
+/* See node_hold_ms. */
+int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards);
+/* Estimates how much of the store the run's newer, announced messages take. */
+uint64_t trail_own_lag(const struct step *s, const struct origin *r);
+/* Notes a live message from that link, which may have announced it before.
+ * Then this peer trails, and stops feeding the others once, so that they look
+ * for a faster parent. */
+void trail_on_news(struct step *s, struct origin *r, uint8_t slot,
+		   bool announced);
+
 /* --- find.c: looking up a message by its id, for the user ----------------- */
 
 void find_begin(struct step *s, const struct hash *id);

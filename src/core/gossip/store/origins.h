@@ -68,6 +68,8 @@ struct origin {
 	int64_t pruned_ms; /* the first of them */
 	uint8_t parent;    /* the link that brings them to us; LINK_NONE */
 	int64_t fed_ms;    /* when it brought one last */
+	bool fetched;      /* that one was requested */
+	bool trails;       /* the parent holds much of the run back for us */
 	/* Another link was faster with this one; LINK_NONE: none was. */
 	uint8_t rival;
 	uint64_t race_seq;

@@ -676,6 +676,28 @@ static void look_at_output_locked(struct hub *h, struct work *w) NEEDS(h->mu)
 	hub_step_locked(h, &ev, w);
 }
 
+/* Logs the links that have begun or ceased to trail. Any step may be progress
+ * that a thread in hub_flow.c waits for. */
+static void look_at_trailing_locked(struct hub *h) NEEDS(h->mu)
+{
+	unsigned now = node_trailing(h->node), changed = now ^ h->trailing;
+
+	if ((now | changed) == 0)
+		return;
+	h->trailing = now;
+	cond_broadcast(&h->changed);
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		const struct link *l = h->links[i];
+		bool trails = (now & 1u << i) != 0;
+
+		if ((changed & 1u << i) != 0 && l != NULL && !l->behind)
+			log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_NONE,
+				  trails ? "behind" : "drained", &l->who, "%s",
+				  trails ? "gets its messages from the store"
+					 : "has caught up");
+	}
+}
+
 void hub_begin(struct hub *h, struct work *w)
 {
 	mutex_lock(&h->mu);
@@ -701,6 +723,7 @@ void hub_end(struct hub *h, struct work *w)
 	feed_locked(h, NULL, w->now_ms);
 	if (h->me->sub != NULL)
 		look_at_output_locked(h, w);
+	look_at_trailing_locked(h);
 	retime_locked(h);
 	wake_once(&h->watch_fd);
 	wake_once(&h->feed_fd);

@@ -1,6 +1,6 @@
 /* The inside of the hub: what it holds, and a locked section. Shared by hub.c
- * (events in, questions answered), hub_wait.c (waiting) and, below both,
- * hub_apply.c (steps and effects). */
+ * (events in, questions answered), hub_wait.c and hub_flow.c (waiting) and,
+ * below them, hub_apply.c (steps and effects). */
 #ifndef MEMBER_HUB_IMPL_H
 #define MEMBER_HUB_IMPL_H
 
@@ -36,6 +36,7 @@ struct hub {
 	link_set starved;      /* (n) or at the next tick: memory is short */
 	bool output_slow;      /* (n) as the node was told last */
 	link_set published_to; /* (n) links the last own messages went to */
+	atomic_uint trailing;  /* node_trailing; it changes under mu */
 	struct cond tick;      /* the deadline moved, or stop */
 	struct cond changed;   /* links, answers, stop: for who waits */
 	int64_t trickle_ms;    /* (n) of the last EV_TRICKLE */

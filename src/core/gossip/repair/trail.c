@@ -1,0 +1,379 @@
+/* Lets a slow neighbor trail the others, so that they need not wait for it.
+ *
+ * New messages are not queued on a trailing link. They are announced, and sent
+ * from the store as the link drains. The store guarantees only its newer half,
+ * so the stream is held back once the neighbor lacks three eighths, but only
+ * for a neighbor that keeps up a minimum rate, and never below that rate. */
+#include "base/array.h"
+#include "core/gossip/acknowledgement/acknowledgement.h"
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/repair/repair.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define LAGS_MAX 1024     /* further runs are queued on the link as usual */
+#define PUMP_BYTES 262144 /* sent each time that the link has drained */
+#define CREDIT_WAITS 3    /* the most credit, and debt, in forward_wait */
+#define LEAST_MS 1000     /* that a link trails */
+#define FAR_PARTS 10      /* so much of the store is far behind */
+
+/* The minimum rates, in bytes a millisecond. */
+static const uint64_t RATES[PACES] = {
+	[PACE_ANY] = 192, [PACE_FAST] = FAST_BYTES_PER_MS
+};
+
+static bool is_trailing(const struct step *s, uint8_t slot)
+{
+	return (s->g->trailing & link_bit(slot)) != 0;
+}
+
+/* --- what the neighbor lacks ------------------------------------------ */
+
+/* Returns how much of the store has been filled since that point. */
+static uint64_t filled_since(const struct store *store, struct store_point p)
+{
+	uint64_t each = store->bytes_max / store->count_max;
+
+	return larger(store->arrived_bytes - p.offset,
+		      MIN(store->arrived - p.place, store->count_max) * each);
+}
+
+static struct store_point point_of(const struct stored *e)
+{
+	return (struct store_point){ e->place, e->offset };
+}
+
+static bool is_far(const struct store *store, const struct stored *e,
+		   unsigned parts)
+{
+	return filled_since(store, point_of(e)) > store->bytes_max / parts;
+}
+
+static bool exceeds_lead(const struct store *store, const struct trail *t)
+{
+	return t->n > 0 &&
+	       filled_since(store, t->oldest) > store->bytes_max / 8 * 3;
+}
+
+static struct lag *find_lag(const struct trail *t, const struct identity *run)
+{
+	for (unsigned i = 0; i < t->n; i++)
+		if (identity_equal(&t->v[i].run, run))
+			return &t->v[i];
+	return NULL;
+}
+
+/* Returns NULL if there is no room. The message must be stored. A neighbor that
+ * lacked nothing gets forward_wait to show its rate. */
+static struct lag *add_lag(struct step *s, struct trail *t,
+			   const struct origin *r, uint64_t seq)
+{
+	int64_t due_ms = s->now + s->n->config->gossip.forward_wait_ms;
+	const struct stored *e = store_find(r, seq);
+
+	if (t->n == t->cap &&
+	    (t->cap == LAGS_MAX ||
+	     !ARRAY_RESIZE(t->v, t->cap, t->cap > 0 ? 2 * t->cap : 4)))
+		return NULL;
+	if (t->n == 0 || e->place < t->oldest.place)
+		t->oldest = point_of(e);
+	for (unsigned i = 0; i < PACES && t->n == 0; i++)
+		t->paces[i].due_ms = MAX(t->paces[i].due_ms, due_ms);
+	if (t->n == 0)
+		t->progress_ms = s->now;
+	t->v[t->n] = (struct lag){ .run = r->id, .first = seq, .next = seq };
+	return &t->v[t->n++];
+}
+
+/* Moves the lag to the next stored message, and returns its entry or NULL. */
+static const struct stored *next_stored(struct lag *l, const struct origin *r)
+{
+	struct span held;
+
+	if (r == NULL || !ranges_overlap(&r->held, l->next, SEQ_MAX, &held))
+		return NULL;
+	if (held.first > l->next)
+		l->first = l->next = held.first;
+	return store_find(r, l->next);
+}
+
+/* Notes that the neighbor has fetched the messages before seq. Evicted ones do
+ * not count as progress. */
+static void advance(struct trail *t, struct lag *l, const struct origin *r,
+		    uint64_t seq)
+{
+	const struct stored *e = next_stored(l, r);
+
+	if (e == NULL || seq <= l->next)
+		return;
+	seq = MIN(seq, ranges_newest(&r->held) + 1);
+	t->fetched += (seq - l->next) * store_size(&e->v) / slice_count(&e->v);
+	l->first = l->next = seq;
+}
+
+/* Updates a lag, and returns the first entry that the neighbor lacks, or NULL
+ * if it has caught up. A neighbor that fetches never says so exactly. */
+static const struct stored *update_lag(struct step *s, uint8_t slot,
+				       struct lag *l)
+{
+	struct trail *t = &s->g->links[slot].trail;
+	const struct origin *r = origins_find(&s->g->origins, &l->run);
+	const struct stored *e;
+
+	if (r == NULL)
+		return NULL;
+	l->fetches |= (tree_eager(s, r) & link_bit(slot)) == 0;
+	advance(t, l, r, r->neighbor_has[slot] + 1);
+	e = next_stored(l, r);
+	if (e == NULL || !l->fetches)
+		return e;
+	return is_far(&s->g->store, e, 2 * FAR_PARTS) &&
+			       s->now - t->progress_ms <
+				       s->n->config->gossip.slow_ms
+		       ? e
+		       : NULL;
+}
+
+/* --- how long it is waited for ---------------------------------------- */
+
+/* Turns progress into time. The bytes that the link has moved and those that
+ * the neighbor has fetched from anywhere overlap, so the larger sum counts. */
+static void add_credit(struct step *s, struct trail *t)
+{
+	int64_t most_ms = CREDIT_WAITS * s->n->config->gossip.forward_wait_ms;
+	uint64_t bytes = larger(t->moved, t->fetched) - t->credited;
+
+	t->credited += bytes;
+	if (bytes > 0)
+		t->progress_ms = s->now;
+	for (unsigned i = 0; i < PACES; i++) {
+		int64_t due_ms =
+			t->paces[i].due_ms + (int64_t)(bytes / RATES[i]);
+
+		t->paces[i].due_ms =
+			MAX(MIN(due_ms, s->now + most_ms), s->now - most_ms);
+	}
+}
+
+/* Beyond the lead, new messages must wait as long as they take at the rate. */
+static void charge(struct step *s, struct trail *t, uint64_t bytes)
+{
+	bool exceeds = exceeds_lead(&s->g->store, t);
+
+	for (unsigned i = 0; i < PACES; i++) {
+		struct trail_pace *p = &t->paces[i];
+		int64_t from_us = MAX(p->release_us, s->now * 1000);
+
+		p->release_us =
+			MIN(from_us + (int64_t)(bytes * 1000 / RATES[i]),
+			    p->due_ms * 1000);
+		if (!exceeds)
+			p->release_us = 0;
+	}
+}
+
+/* A relayed member passes little on, and has the slowest lines. If forwarders
+ * waited for it, one shop would set the pace of the whole network. */
+static enum trail_rate rate_for(const struct step *s, uint8_t slot,
+				bool forwards)
+{
+	return forwards && (addr_is_relayed(&s->n->self.addr) ||
+			    addr_is_relayed(&s->n->links[slot].info.id.addr))
+		       ? PACE_FAST
+		       : PACE_ANY;
+}
+
+int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards)
+{
+	int64_t until_ms = 0;
+
+	if (forwards && s->g->overtaken)
+		return 0;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		const struct trail *t = &s->g->links[i].trail;
+		const struct trail_pace *p =
+			&t->paces[rate_for(s, i, forwards)];
+
+		if ((links & link_bit(i)) != 0 && exceeds_lead(&s->g->store, t))
+			until_ms = MAX(until_ms, p->release_us / 1000);
+	}
+	return until_ms;
+}
+
+/* --- events ----------------------------------------------------------- */
+
+/* A link that is only just slow would otherwise begin and end all the time. */
+static bool may_end(const struct step *s, const struct trail *t)
+{
+	return t->n == 0 && s->now - t->begun_ms >= LEAST_MS;
+}
+
+void trail_update(struct step *s, uint8_t slot)
+{
+	struct trail *t = &s->g->links[slot].trail;
+	unsigned kept = 0;
+
+	if (!is_trailing(s, slot))
+		return;
+	for (unsigned i = 0; i < t->n; i++) {
+		const struct stored *e = update_lag(s, slot, &t->v[i]);
+
+		if (e == NULL)
+			continue;
+		if (kept == 0 || e->place < t->oldest.place)
+			t->oldest = point_of(e);
+		t->v[kept++] = t->v[i];
+	}
+	t->n = kept;
+	add_credit(s, t);
+	if (may_end(s, t))
+		gossip_watch(s, slot);
+}
+
+static void begin(struct step *s, uint8_t slot)
+{
+	if (!is_trailing(s, slot))
+		s->g->links[slot].trail.begun_ms = s->now;
+	s->g->trailing |= link_bit(slot);
+}
+
+void trail_end(struct step *s, uint8_t slot)
+{
+	free(s->g->links[slot].trail.v);
+	s->g->links[slot].trail = (struct trail){ 0 };
+	s->g->trailing &= (link_set)~link_bit(slot);
+}
+
+void trail_on_slow(struct step *s, uint8_t slot, uint64_t sent)
+{
+	struct trail *t = &s->g->links[slot].trail;
+
+	if ((s->g->behind & link_bit(slot)) != 0)
+		return;
+	begin(s, slot);
+	if (t->sent != 0)
+		t->moved += sent - t->sent;
+	t->sent = sent;
+	trail_update(s, slot);
+}
+
+link_set trail_defer(struct step *s, const struct origin *r,
+		     const struct slice *v, link_set eager)
+{
+	link_set deferred = 0;
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		struct trail *t = &s->g->links[i].trail;
+		const struct lag *l;
+
+		if (!is_trailing(s, i))
+			continue;
+		charge(s, t, store_size(v));
+		if ((eager & link_bit(i)) == 0)
+			continue;
+		l = find_lag(t, &r->id);
+		if (l == NULL)
+			l = add_lag(s, t, r, v->first);
+		if (l == NULL || v->first < l->next)
+			continue;
+		deferred |= link_bit(i);
+		if (!l->fetches)
+			gossip_watch(s, i);
+	}
+	return deferred;
+}
+
+bool trail_on_request(struct step *s, uint8_t slot, const struct range *v)
+{
+	struct trail *t = &s->g->links[slot].trail;
+	const struct origin *r = origins_find(&s->g->origins, &v->run);
+	const struct stored *e = r != NULL ? store_find(r, v->first) : NULL;
+	struct lag *l = find_lag(t, &v->run);
+
+	if (e == NULL)
+		return false;
+	if (l != NULL && l->fetches) {
+		advance(t, l, r, v->first);
+		return false;
+	}
+	if (l != NULL && v->first >= l->first)
+		return true;
+	if (s->now - e->came.at_ms > s->n->config->gossip.slow_ms ||
+	    !is_far(&s->g->store, e, FAR_PARTS) ||
+	    (s->g->behind & link_bit(slot)) != 0)
+		return false;
+	begin(s, slot);
+	if (l == NULL)
+		l = add_lag(s, t, r, v->first);
+	if (l != NULL)
+		*l = (struct lag){ r->id, v->first, v->first, .fetches = true };
+	return false;
+}
+
+/* Sends what the budget allows, as live messages. */
+static void push(struct step *s, uint8_t slot, struct lag *l,
+		 struct budget *left)
+{
+	const struct origin *r = origins_find(&s->g->origins, &l->run);
+	const struct stored *e;
+
+	while (!l->fetches && left->bytes > 0 &&
+	       (e = next_stored(l, r)) != NULL) {
+		struct slice v = gossip_take(e, l->next, SEQ_MAX, left);
+
+		gossip_send(s, link_bit(slot), &v, 0, e->came.hops);
+		if (r->pinned)
+			sync_queued(s, link_bit(slot), &v);
+		l->next = v.last + 1;
+	}
+}
+
+void trail_on_drained(struct step *s, uint8_t slot)
+{
+	struct feed *f = &s->g->links[slot];
+	struct trail *t = &f->trail;
+	struct budget left = { UINT64_MAX, PUMP_BYTES };
+
+	if (!is_trailing(s, slot) || may_end(s, t)) {
+		trail_end(s, slot);
+		return;
+	}
+	trail_update(s, slot);
+	if (f->answers.n > 0)
+		return; /* the neighbor lacks those first */
+	/* The runs take turns, so that a loud one does not starve the others.
+	 */
+	for (unsigned i = 0; i < t->n && left.bytes > 0; i++)
+		push(s, slot, &t->v[t->turn++ % t->n], &left);
+	if (left.bytes < PUMP_BYTES)
+		gossip_watch(s, slot);
+	trail_update(s, slot);
+}
+
+/* --- when this peer is the one that trails ---------------------------- */
+
+uint64_t trail_own_lag(const struct step *s, const struct origin *r)
+{
+	const struct store *store = &s->g->store;
+	const struct stored *e = r->held_newest;
+	uint64_t newest = ranges_newest(&r->covered);
+
+	if (e == NULL || r->announced <= newest)
+		return 0;
+	return MIN(r->announced - newest, store->count_max) *
+	       larger(store_size(&e->v) / slice_count(&e->v),
+		      store->bytes_max / store->count_max);
+}
+
+void trail_on_news(struct step *s, struct origin *r, uint8_t slot,
+		   bool announced)
+{
+	uint64_t lag = trail_own_lag(s, r);
+	bool trails = lag > PUMP_BYTES && (r->trails || announced);
+
+	if (trails && !r->trails)
+		r->eager &= link_bit(slot);
+	r->trails = trails;
+	s->g->overtaken = lag > s->g->store.bytes_max / 2;
+}
