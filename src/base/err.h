@@ -29,7 +29,7 @@
 	X(RESET, "connection reset")           \
 	X(REFUSED, "connection refused")       \
 	X(UNREACHED, "not reachable")          \
-	X(KEY, "no key in common")             \
+	X(KEY, "no key in common, or overloaded") \
 	X(NETWORK, "of another network")       \
 	X(CONFIG, "invalid configuration")     \
 	X(TIMEOUT, "timed out")                \

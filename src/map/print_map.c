@@ -236,7 +236,9 @@ static void put_node(struct buf *b, const struct target *t)
 		buf_str(b, ";\n");
 	else
 		buf_fmt(b, " [style=dashed, xlabel=\"%s\"];\n",
-			why_not(t->last));
+			t->last != NULL && t->last->e == ERR_KEY
+				? err_text(ERR_KEY)
+				: why_not(t->last));
 }
 
 void print_map_dot(const struct shown *s, struct buf *out)

@@ -17,7 +17,7 @@ export const STATES = { up: "up", asked: "pending", silent: "unreachable", gone:
 	absent: "absent" };
 
 const REASONS = { "no answer": "timed out", "refused": "connection refused",
-	"another key": "key mismatch" };
+	"another key": "key mismatch, or overloaded" };
 
 // Only the peer's host can give these answers, so no partition lies in between.
 const ENDED = ["refused", "connection reset", "closed by the other side"];

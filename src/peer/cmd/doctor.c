@@ -228,7 +228,8 @@ static const char *cure_of(enum err e, bool keyed)
 	case ERR_KEY:
 	case ERR_CLOSED:
 	case ERR_RESET:
-		return keyed ? "it has another key, or none: use the same "
+		return keyed ? "either it has another key, or none: use the "
+			       "same "
 			       "[security] key_file on all hosts" OR_FILTER
 			     : "it may require a key: set [security] "
 			       "key_file" OR_FILTER;

@@ -117,9 +117,10 @@ static void report(struct findings *f, const struct dial *d)
 
 	findings_add(f, FINDING_WRONG, "members",
 		     d->error == ERR_KEY
-			     ? "it has another key, or lacks this host's "
+			     ? "either it has another key, or lacks this host's "
 			       "primary one: use the same [security] key_file "
-			       "on all hosts, and reload it"
+			       "on all hosts, and reload it; or it is out of "
+			       "threads or descriptors"
 		     : addr_is_relayed(&d->member->id.addr)
 			     ? "it is relayed; run " PEER_COMMAND
 			       " doctor there"

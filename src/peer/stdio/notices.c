@@ -56,7 +56,7 @@ static void put_cause(struct buf *b, const struct join_news *n)
 	else
 		buf_fmt(b, "cannot join: seed %s %s", s->name,
 			n->verdict == JOIN_OTHER_KEY
-				? "has another key, or none"
+				? "has another key, or none, or is overloaded"
 				: "is in another network");
 }
 
