@@ -12,6 +12,8 @@
 #define LANES 8
 #define TICK_MS 500
 #define GATHER_MS 10 /* lets answers that arrive together share a listing */
+#define INQUIRY_MS 10000    /* the last part of the wait, at most half of it */
+#define INQUIRY_MACHINES 60 /* names in one call; with more, all are asked */
 #define ALL_OUTPUT_MAX (1 << 20) /* every machine receives every answer */
 
 /* Takes a key that no other command uses now. Later ones reuse it, because each
@@ -173,11 +175,42 @@ static void give_up(struct asking *k)
 	}
 }
 
+/* An agent answers by a write, so a stalled disk silences it. Its daemon still
+ * says so in a receipt. Returns the task that asks for those, or NULL. */
+static seedpeer_task *begin_inquiry(const struct asking *k, int timeout_ms)
+{
+	const char *names[INQUIRY_MACHINES + 1] = { 0 };
+	struct seedpeer_selection silent = { .machines = names };
+	seedpeer_task *task = NULL;
+	size_t n = 0;
+
+	for (size_t i = 0; i < k->fleet.count && n <= INQUIRY_MACHINES; i++)
+		if (k->at[i].awaited && k->at[i].text == NULL)
+			names[n++] = k->fleet.machines[i].about.name;
+	seedpeer_begin_confirm_value(
+		k->fleet.peer, key_of_question(k->lane).text,
+		n <= INQUIRY_MACHINES ? &silent : NULL, timeout_ms, &task);
+	return task;
+}
+
+static void take_reason(void *asking, const struct seedpeer_result *r)
+{
+	struct asking *k = asking;
+
+	for (size_t i = 0; i < k->fleet.count; i++)
+		if (k->at[i].result == VERDICT_NO_ANSWER &&
+		    k->at[i].text == NULL &&
+		    strcmp(k->fleet.machines[i].about.name, r->name) == 0)
+			k->at[i].answer.body = k->at[i].text =
+				allocated(strdup(r->data));
+}
+
 void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
 {
 	struct key key = key_of_question(k->lane);
 	int64_t start_ms = clock_ms(), end_ms = deadline_ms;
 	struct fleet *f = &k->fleet;
+	seedpeer_task *inquiry = NULL;
 	bool stored = false;
 
 	for (size_t before = 0, missing; (missing = collect(k, start_ms)) > 0;
@@ -190,6 +223,10 @@ void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
 		stored = stored ||
 			 network_ok(seedpeer_put(f->peer, key.text,
 						 k->text.data, k->text.len));
+		if (k->question.kind == QUESTION_CHECK && stored &&
+		    inquiry == NULL &&
+		    clock_left(end_ms) <= MIN(patience_ms / 2, INQUIRY_MS))
+			inquiry = begin_inquiry(k, clock_left(end_ms) / 2);
 		if (network_wait(f->peer, NULL, 0,
 				 MIN(TICK_MS, clock_left(end_ms))) ||
 		    k->unusable || !stored) {
@@ -200,6 +237,8 @@ void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
 		}
 	}
 	give_up(k);
+	if (inquiry != NULL)
+		seedpeer_finish_results(inquiry, take_reason, k);
 }
 
 int ask_close(struct asking *k, size_t passed)
@@ -210,7 +249,9 @@ int ask_close(struct asking *k, size_t passed)
 	struct asked_tally t = { passed, k->fleet.count, k->unusable,
 				 fleet_interrupted != 0, k->fleet.metrics };
 
-	seedpeer_delete(k->fleet.peer, key_of_question(k->lane).text);
+	/* A check may stay, which saves another wait for a stalled disk. */
+	if (!k->unusable || k->question.kind != QUESTION_CHECK)
+		seedpeer_delete(k->fleet.peer, key_of_question(k->lane).text);
 	fleet_close(&k->fleet);
 	return statuses[asked_ending(&t)];
 }

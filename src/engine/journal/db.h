@@ -60,7 +60,14 @@ enum err MUST_CHECK db_append(struct db *d, const struct saved_batch *b);
 enum err MUST_CHECK db_apply(struct db *d, const struct store_changes *c);
 /* Makes all transactions survive a power loss. */
 enum err MUST_CHECK db_sync(struct db *d);
-/* Does the same on any thread, while another one uses the file. */
+/* Does the same on a second thread. No other sync may be in progress. */
+enum err MUST_CHECK db_sync_begin(struct db *d);
+bool db_is_syncing(const struct db *d);
+/* Waits for that thread, and returns its result. */
+enum err MUST_CHECK db_sync_end(struct db *d);
+/* Returns the duration of the last sync if that was slow, and otherwise 0. */
+int64_t db_slow_sync_ms(const struct db *d);
+/* Syncs on any thread, while another one uses the file. */
 bool db_sync_beside(const struct db *d);
 /* Transactions before this time are synced. */
 int64_t db_synced_ms(const struct db *d);
@@ -104,6 +111,8 @@ enum err MUST_CHECK db_check_room(struct db *d, uint64_t bytes);
 enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
 /* Checkpoints and truncates the log, which removes replaced data from it. */
 enum err MUST_CHECK db_empty_log(struct db *d);
+/* Writes a page to the log, without a change of the data. */
+enum err MUST_CHECK db_touch(struct db *d);
 /* Records "out of memory" as the reason of a failure, and returns the error. */
 enum err db_out_of_memory(struct db *d);
 

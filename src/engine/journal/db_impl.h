@@ -94,6 +94,7 @@ struct db {
 	char key_ids[KEYS_IDS_MAX];
 	bool outdated; /* the tables meta and context need a write */
 	int64_t log_pages, synced_pages, checkpoint_ms;
+	int64_t slow_sync_ms;   /* see db_slow_sync_ms */
 	bool log_is_old;        /* it predates this connection */
 	uint64_t bytes;         /* the size of the database */
 	int64_t measured_pages; /* log_pages when `bytes` was measured */

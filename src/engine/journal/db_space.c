@@ -143,10 +143,11 @@ enum err db_check_room(struct db *d, uint64_t bytes)
 static bool is_checkpoint_due(const struct db *d)
 {
 	uint64_t bytes = log_bytes(d);
+	bool postpones = d->kind == DB_VALUES && d->slow_sync_ms > 0;
 
 	return bytes >= (db_is_successor(d) ? 1 : LOG_MAX) ||
 	       bytes > d->disk_free / 4 + LOG_MIN ||
-	       (bytes >= QUIET_LOG_MAX &&
+	       (bytes >= QUIET_LOG_MAX && !postpones &&
 		clock_ms() - d->checkpoint_ms >= QUIET_MS);
 }
 

@@ -14,6 +14,7 @@
 #define DROPPED_MAX (UINT64_C(16) << 20) /* of blocks, which a sync frees */
 /* The log is synced at this interval, so that a checkpoint has little left. */
 #define LOG_AHEAD_BYTES (1 << 20)
+#define SLOW_SYNC_MS 1000
 #define MEASURABLE_BYTES (UINT64_C(1) << 20)
 
 /* Syncs both files in a background thread. Closing log_fd is safe, because
@@ -51,6 +52,7 @@ static int record_job(struct db *d)
 		return SQLITE_IOERR_FSYNC;
 	blocks_advance(&d->blocks, BLOCK_SYNCING, BLOCK_FREE);
 	d->synced_ms = job->began_ms;
+	d->slow_sync_ms = job->took_ms >= SLOW_SYNC_MS ? job->took_ms : 0;
 	if (job->bytes >= MEASURABLE_BYTES)
 		d->bytes_per_ms = job->bytes / (uint64_t)(job->took_ms + 1);
 	job->bytes = 0;
@@ -127,7 +129,7 @@ bool db_sync_to_close(struct db *d)
 	       !failed;
 }
 
-static enum err start_job(struct db *d)
+enum err db_sync_begin(struct db *d)
 {
 	int fd = open(db_log_name(d->in_use).s, O_RDWR | O_CLOEXEC);
 
@@ -141,6 +143,23 @@ static enum err start_job(struct db *d)
 	d->job.running = false;
 	files_close(fd);
 	return db_sync(d);
+}
+
+bool db_is_syncing(const struct db *d)
+{
+	return d->job.running && !d->job.done;
+}
+
+enum err db_sync_end(struct db *d)
+{
+	enum err e = await_job(d);
+
+	return e == ERR_OK ? db_watch_files(d) : e;
+}
+
+int64_t db_slow_sync_ms(const struct db *d)
+{
+	return d->slow_sync_ms;
 }
 
 /* Returns the limit of unsynced bytes: the amount that the disk writes within
@@ -181,7 +200,7 @@ enum err db_pace(struct db *d)
 		return e;
 	if (must_wait(d))
 		return db_sync(d);
-	return should_start(d) ? start_job(d) : ERR_OK;
+	return should_start(d) ? db_sync_begin(d) : ERR_OK;
 }
 
 int64_t db_synced_ms(const struct db *d)

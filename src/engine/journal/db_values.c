@@ -90,3 +90,10 @@ enum err db_empty_log(struct db *d)
 {
 	return db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
 }
+
+enum err db_touch(struct db *d)
+{
+	if (db_watch_files(d) != ERR_OK)
+		return ERR_SYSTEM;
+	return db_result(d, db_exec(d, "PRAGMA application_id = 0"));
+}

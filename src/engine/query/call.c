@@ -24,6 +24,7 @@ void result_free(struct result *r)
 {
 	buf_free(&r->output);
 	buf_free(&r->errors);
+	buf_free(&r->disk);
 	buf_free(&r->keys);
 }
 

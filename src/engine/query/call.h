@@ -48,6 +48,7 @@ struct result {
 	bool settled;            /* waiting would not change it */
 	bool stays; /* it is no known machine, so its name may be reused */
 	bool answered;           /* at least once */
+	struct buf disk;         /* its trouble, as of the last answer */
 	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
 	char writer[WRITER_MAX + 1]; /* of the write that replaced it */
 	struct buf keys;     /* some failed ones, with spaces between them */

@@ -87,8 +87,12 @@ static void copy_text(char *out, size_t size, struct plain_text text)
 
 static void clear_details(struct result *r)
 {
+	struct buf disk = r->disk;
+
+	r->disk = (struct buf){ 0 };
 	result_free(r);
 	*r = (struct result){ .member = r->member,
+			      .disk = disk,
 			      .no_daemon = r->no_daemon,
 			      .stays = r->stays,
 			      .answered = r->answered,
@@ -195,6 +199,10 @@ static void take_view(struct receipt *r, const struct msg_look *look,
 	struct result *out = r->result;
 	struct judgement j = judge(r, look, v);
 
+	if (v->failing_ms == 0 && v->hook != APPLY_FAILED) {
+		buf_reset(&out->disk);
+		call_decode_tail(v->output, &out->disk);
+	}
 	out->answered |= j.outcome < OUTCOME_SKIPPED;
 	out->previous = v->no_daemon ? 0 : v->previous;
 	out->no_daemon =
@@ -487,4 +495,6 @@ void receipt_ask(struct caller *c, struct waker *w, struct pursuit *p,
 		out->settled =
 			out->no_daemon || out->outcome == OUTCOME_UNSUPPORTED;
 	}
+	if (out->outcome >= OUTCOME_WAITING && out->outcome <= OUTCOME_FETCHING)
+		buf_add(&out->output, out->disk.data, out->disk.len);
 }

@@ -6,6 +6,7 @@
 #include "io/os/waker.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #define PART_BYTES (1 << 20) /* of one commit */
 #define GROUP_MS 20          /* between commits of the neighbors' records */
@@ -91,8 +92,7 @@ static enum err commit(struct values *v, const struct value_changes *c)
 
 	if (within_ms == 0 || within_ms > SCRUB_MS)
 		within_ms = SCRUB_MS;
-	if (v->disk.sync_ms == INT64_MAX)
-		v->disk.sync_ms = clock_ms() + within_ms;
+	v->disk.sync_ms = MIN(v->disk.sync_ms, clock_ms() + within_ms);
 	v->disk.save_ms = clock_ms() + GROUP_MS;
 	return db_save_values(v->disk.file.db, c);
 }
@@ -153,15 +153,20 @@ static enum err save_part(struct values *v, bool outdated, bool *at_end)
 	return db_tidy(d->file.db);
 }
 
-static enum err sync_saved(struct values *v)
+/* Ends a sync with that result, which covers the changes up to the serial. */
+static enum err note_synced(struct values *v, enum err e, uint64_t serial)
 {
-	enum err e = db_sync(v->disk.file.db);
-
+	v->syncing_ms = INT64_MAX;
 	if (e == ERR_OK)
-		v->synced = v->disk.saved;
+		v->synced = serial;
 	values_notify_synced(v);
 	hub_wake_watch(v->me->hub); /* for HTTP */
 	return e;
+}
+
+static enum err sync_saved(struct values *v)
+{
+	return note_synced(v, db_sync(v->disk.file.db), v->disk.saved);
 }
 
 /* --- for the recovery --- */
@@ -321,23 +326,77 @@ bool disk_commit(struct values *v, struct bytes records)
 	return e == ERR_OK;
 }
 
+/* Follows a periodic sync. The first write to an empty log takes a sync, which
+ * a slow disk does in advance. */
+static enum err scrub(struct value_disk *d)
+{
+	int64_t slow_ms = db_slow_sync_ms(d->file.db);
+	int64_t again_ms = scrub_postpone(&d->scrub, slow_ms, clock_ms());
+	enum err e;
+
+	if (again_ms != 0) {
+		d->sync_ms = MIN(d->sync_ms, again_ms);
+		return ERR_OK;
+	}
+	e = db_empty_log(d->file.db);
+	return e == ERR_OK && slow_ms > 0 ? db_touch(d->file.db) : e;
+}
+
+/* A slow disk syncs on a second thread, so that local writes go on. It always
+ * has a page to write, so that the sync shows whether it is still slow. */
+static enum err begin_sync(struct values *v, bool closing)
+{
+	struct value_disk *d = &v->disk;
+	enum err e;
+
+	d->periodic = clock_ms() >= d->sync_ms;
+	if (d->periodic)
+		d->sync_ms = INT64_MAX;
+	if (closing || db_slow_sync_ms(d->file.db) == 0) {
+		e = sync_saved(v);
+		return e == ERR_OK && d->periodic ? scrub(d) : e;
+	}
+	d->syncing = d->saved;
+	v->syncing_ms = clock_ms();
+	e = db_sync_end(d->file.db); /* of db_tidy */
+	if (e == ERR_OK)
+		e = db_touch(d->file.db);
+	return e == ERR_OK ? db_sync_begin(d->file.db) : e;
+}
+
+static enum err collect_sync(struct values *v)
+{
+	struct value_disk *d = &v->disk;
+	enum err e;
+
+	if (v->syncing_ms == INT64_MAX || db_is_syncing(d->file.db))
+		return ERR_OK;
+	e = note_synced(v, db_sync_end(d->file.db), d->syncing);
+	return e == ERR_OK && d->periodic ? scrub(d) : e;
+}
+
+/* Returns whether a second thread has a sync that has yet to be collected. */
+static bool is_syncing(const struct values *v)
+{
+	return v->syncing_ms != INT64_MAX ||
+	       (db_slow_sync_ms(v->disk.file.db) > 0 &&
+		db_is_syncing(v->disk.file.db));
+}
+
 static enum err maintain(struct values *v, bool closing, bool *at_end)
 {
 	struct value_disk *d = &v->disk;
+	enum err e = collect_sync(v);
 	int64_t now_ms = clock_ms();
 	bool upkeep = now_ms >= d->upkeep_ms;
 	bool hurry = closing || v->wanted > v->synced;
 	bool outdated = upkeep && db_refresh(d->file.db, v->me->accepted);
-	enum err e = ERR_OK;
 
-	if (hurry || outdated || now_ms >= d->save_ms)
+	if (e == ERR_OK && (hurry || outdated || now_ms >= d->save_ms))
 		e = save_part(v, outdated, at_end);
-	if (e == ERR_OK && ((hurry && *at_end) || now_ms >= d->sync_ms))
-		e = sync_saved(v);
-	if (e == ERR_OK && now_ms >= d->sync_ms) {
-		e = db_empty_log(d->file.db);
-		d->sync_ms = INT64_MAX;
-	}
+	if (e == ERR_OK && (closing || !is_syncing(v)) &&
+	    ((hurry && *at_end) || now_ms >= d->sync_ms))
+		e = begin_sync(v, closing);
 	if (upkeep)
 		d->upkeep_ms = now_ms + UPKEEP_MS;
 	return e == ERR_OK && upkeep ? db_check(d->file.db) : e;
@@ -363,13 +422,15 @@ int64_t disk_work(struct values *v, bool closing)
 	}
 	if (!at_end)
 		return d->save_ms = 0;
-	due_ms = d->sync_ms < d->upkeep_ms ? d->sync_ms : d->upkeep_ms;
+	due_ms = is_syncing(v) ? clock_ms() + VALUES_TICK_MS
+			       : MIN(d->sync_ms, d->upkeep_ms);
 	return grouping && d->save_ms < due_ms ? d->save_ms : due_ms;
 }
 
 bool disk_trouble(struct values *v, char out[sizeof v->trouble])
 {
-	bool stalled = v->busy_ms <= clock_ms() - VALUES_STALL_MS;
+	int64_t old_ms = clock_ms() - VALUES_STALL_MS;
+	bool stalled = v->busy_ms <= old_ms || v->syncing_ms <= old_ms;
 
 	mutex_lock(&v->mu);
 	snprintf(out, sizeof v->trouble, "%s",

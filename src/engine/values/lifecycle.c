@@ -132,7 +132,7 @@ enum err values_open(struct member *me, bool persistent, bool used,
 	v->hook.marks_lost = !persistent;
 	hub_unlock_values(me->hub);
 	v->persistent = persistent;
-	v->busy_ms = v->alarm_ms = INT64_MAX;
+	v->busy_ms = v->syncing_ms = v->alarm_ms = INT64_MAX;
 	v->idle = (struct value_watch){ .wake = values_wake_fd,
 					.ctx = &v->wake_fd };
 	mutex_init(&v->mu);
@@ -193,6 +193,7 @@ void values_tell(struct values *v, struct figures *f)
 	GAUGE("values_failed", "values_failed", "Keys for which the value hook has failed", hook->failed),
 	GAUGE("values_waiting", "values_waiting", "Keys for which the value hook is running or has yet to run", hook->tasks - hook->failed),
 	GAUGE("values_file_up", "values_file_up", "1 if values.db is being written", up),
+	GAUGE("values_file_stalled", "values_file_stalled", "1 if a write or sync of values.db has been in progress for a second", !v->failing && !up && v->persistent),
 	COUNTER("values_file_failures", "values_file_failures", "Times that values.db became unwritable", v->failures),
 	{ 0 }
 	};

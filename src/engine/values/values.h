@@ -12,6 +12,12 @@
 #include "wire/record.h"
 
 #define VALUES_TICK_MS 50
+/* What to do about a disk that fails, and about one that takes too long. */
+#define DISK_CURE                                                         \
+	"make its state_dir readable and writable, with free space; the " \
+	"daemon retries by itself"
+#define DISK_STALLED "the disk is stalled or slow"
+#define DISK_STALL_CURE "find what keeps the disk busy, or replace it"
 
 struct values;
 struct value_write;

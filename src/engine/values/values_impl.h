@@ -6,6 +6,7 @@
 #include "engine/content/content.h"
 #include "engine/journal/mirror.h"
 #include "engine/member/hub/hub_values.h"
+#include "engine/values/scrub.h"
 #include "engine/values/values.h"
 
 #define VALUES_STALL_MS 1000
@@ -20,6 +21,9 @@ struct value_disk {
 	enum saved_state state;              /* in the file */
 	bool short_of_memory;                /* a restored record was dropped */
 	int64_t save_ms, sync_ms, upkeep_ms; /* when each is due */
+	uint64_t syncing; /* `saved` when the sync in progress began */
+	bool periodic;    /* that sync was due */
+	struct scrub scrub;
 };
 
 struct values {
@@ -36,6 +40,7 @@ struct values {
 	_Atomic int64_t alarm_ms; /* see values_set_alarm; or INT64_MAX */
 	_Atomic uint64_t synced, wanted; /* serials; see values_sync */
 	_Atomic int64_t busy_ms; /* since when the thread works, or INT64_MAX */
+	_Atomic int64_t syncing_ms; /* likewise, for a sync */
 	_Atomic uint64_t failures;
 	atomic_bool failing, closing;
 

@@ -4,6 +4,9 @@
 #include "base/payload64.h"
 #include "core/key_filter.h"
 #include "io/os/clock.h"
+#include "io/os/waker.h"
+
+#include <stdio.h>
 
 #define FURTHER_KEYS_MAX 256 /* in one Look */
 
@@ -211,6 +214,25 @@ static void view_further(struct values *v, const struct msg_look *m,
 		view->states = keep(store, (struct plain_text){ letters, n });
 }
 
+/* Says what keeps records off the disk, in the place of a hook's output. late:
+ * a wait for the disk has just failed. */
+static void add_trouble(struct values *v, bool late, struct msg_view *view,
+			struct buf *store)
+{
+	char trouble[sizeof v->trouble], text[APPLY_OUTPUT_MAX];
+	size_t at = store->len;
+
+	if (view->failing_ms > 0 || (!disk_trouble(v, trouble) && !late))
+		return;
+	if (v->failing)
+		snprintf(text, sizeof text, "values.db: %s; " DISK_CURE,
+			 trouble);
+	else
+		strcpy(text, DISK_STALLED "; " DISK_STALL_CURE);
+	payload64_add(store, text, strlen(text));
+	view->output = (struct plain_text){ store->data + at, store->len - at };
+}
+
 /* A record counts only once it is on disk: after a crash, the hook could
  * otherwise run for an earlier one. */
 void values_view(struct values *v, const struct msg_look *m,
@@ -219,6 +241,7 @@ void values_view(struct values *v, const struct msg_look *m,
 	bool ready = buf_reserve(store, TOPIC_MAX + FAILED_KEYS_BYTES +
 						2 * APPLY_OUTPUT_MAX +
 						FURTHER_KEYS_MAX);
+	bool awaits, late;
 	uint64_t serial;
 
 	view->has_value &= ready;
@@ -227,6 +250,8 @@ void values_view(struct values *v, const struct msg_look *m,
 	view->hook = APPLY_WAITING;
 	if (ready && !m->names_value && !m->names_message)
 		view_summary(v, m->applied, view, store);
+	if (ready && !view->has_value && (m->names_value || m->applied))
+		add_trouble(v, false, view, store);
 	if (!view->has_value)
 		return;
 	serial = view_record(v, m, view, store);
@@ -234,9 +259,11 @@ void values_view(struct values *v, const struct msg_look *m,
 		view_file(v, m->key, serial, view);
 	if (m->keys.n > 0)
 		view_further(v, m, view, store, w);
-	if (!v->persistent || (m->applied && view->hook > APPLY_APPLIED) ||
-	    (disk_await(v, serial, w) &&
-	     (!view->says_file || content_is_erased(v->me->content, serial,
+	awaits = v->persistent && !(m->applied && view->hook > APPLY_APPLIED);
+	late = awaits && !disk_await(v, serial, w);
+	add_trouble(v, late && !waker_stopped(w), view, store);
+	if (!awaits || (!late && (!view->says_file ||
+				  content_is_erased(v->me->content, serial,
 						    key_is_reserved(m->key)))))
 		return;
 	if (view->hook == APPLY_APPLIED)

@@ -241,6 +241,22 @@ def test_a_machine_that_cannot_answer_has_one_line(net):
     assert b"last answer 2" in fleet.first.deploy("check", "--machine", "d").stdout
 
 
+@pytest.mark.hosts
+def test_a_stalled_disk_explains_a_missing_answer(net):
+    fleet = Fleet(net, "a", "b", settings={"b": {"faulty_disk": True}})
+    b = fleet.hosts[1]
+    b.env["DISK_SHIM_FILE"] = "values.db"
+    b.restart()
+    wait_until(lambda: problems(fleet) == [], 30)
+
+    def explanation():  # on a busy machine it can come too late for --wait
+        outcome = Outcome(fleet.first.deploy("check", "--json", "--wait", SHORT_WAIT))
+        assert (outcome.status, outcome["b"]["result"]) == (1, "no-answer")
+        return outcome["b"]["error"]
+    with b.disk("stall"):
+        assert wait_until(explanation, 90).startswith("the disk is stalled or slow; ")
+
+
 def test_a_new_disk_without_the_tag_is_a_problem_until_the_target_is_removed(net):
     fleet = Solo(net, peer__tags="role=shop")
     host = fleet.first

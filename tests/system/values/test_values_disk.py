@@ -17,6 +17,7 @@ from value_disk_checks import (check_cleared_file, check_failing_call, check_hoo
 from value_host import WITH_HOOK, Session, ValueHost, as_import, cut_off, pair, single
 
 slow = pytest.mark.slow
+STALLED = b"the disk is stalled or slow; find what keeps the disk busy"
 
 
 @slow
@@ -164,6 +165,49 @@ def test_a_stalled_disk_delays_a_write_but_no_read(net):
 
 
 @slow
+def test_doctor_and_receipts_name_a_stalled_disk(net):
+    host, other = pair(net, faulty_disk=True)
+    with host.disk("stall"):
+        other.put({"a": "1"})
+        host.wait_status(values_file_stalled=1)
+        run_into_deadline(partial(other.run, "--put", "a", "2", "--confirm", "--all"),
+                          lambda done: b"unconfirmed  " + STALLED in done.stdout)
+        advice = host.run("doctor").stdout
+        assert STALLED in advice and b"memory only" not in advice
+        waiting = other.pipeline("--put", "a", "3", "--confirm", "--json", "--wait", str(60 * SLOW))
+        host.wait_values({"a": "3"})
+    assert waiting.wait() == 0 and b"disk" not in waiting.out()
+
+
+@slow
+def test_writes_pass_the_syncs_of_a_slow_disk_and_old_data_is_erased_later(net):
+    host, other = pair(net, faulty_disk=True)
+    gate = host.journal.with_name("values.db-wal.stall")
+    with host.disk("slow", 1100):
+        host.put({"a": "secret-1"})
+        other.succeeds("--put", "b", "1", "--confirm", "--all")  # a slow sync has ended
+        gate.touch()
+        host.put({"a": "secret-2"})
+        host.wait_status(values_file_stalled=1)
+        host.put({"a": "new"})
+        assert host.files_with(b"secret-2") == ["values.db-wal"]
+    gate.unlink()
+    wait_until(lambda: not host.files_with(b"secret-"), 30, "the recovered disk erases it")
+
+
+@slow
+def test_a_stop_erases_old_data_on_a_slow_disk(net):
+    host, other = pair(net, faulty_disk=True)
+    with host.disk("slow", 1100):
+        other.succeeds("--put", "a", "secret-1", "--confirm", "--all")
+        host.put({"a": "new"})
+        assert host.files_with(b"secret-1")
+        host.process.send_signal(signal.SIGTERM)
+        assert host.process.wait(60) == 0
+    assert host.files_with(b"secret-1") == [] and host.files_with(b"new")
+
+
+@slow
 def test_old_data_leaves_the_files_and_no_data_is_logged(net):
     host, other = pair(net, log__level="debug", store__sync="1h")
     old = {"small": "secret-1", "large": "secret-2" * 5000, "gone": "secret-3" * 100}
@@ -198,7 +242,8 @@ def test_a_failing_disk_gives_no_receipt_and_its_writers_are_warned(net):
 
         def is_unconfirmed(done):
             assert UNSAVED.encode() not in done.stderr
-            return b"1 of 2 members confirmed" in done.stderr and b"unconfirmed" in done.stdout
+            return (b"1 of 2 members confirmed" in done.stderr
+                    and re.search(b"unconfirmed  values.db: .*with free space", done.stdout))
         run_into_deadline(partial(other.run, "--put", "theirs", "2", "--confirm", "--all"),
                           is_unconfirmed)
         host.wait_values({"ours": "1", "web": "x", "theirs": "2"})
