@@ -369,7 +369,7 @@ static void event_round(struct world *w)
 static void event_link(struct world *w)
 {
 	static const enum event_kind kinds[] = { EV_HEARD, EV_DOWN, EV_FULL,
-						 EV_DRAINED, EV_CHECKED };
+						 EV_DRAINED, EV_CHECKED, EV_SLOW };
 	struct event ev = { .kind = kinds[take(&w->in, COUNT_OF(kinds))],
 			    .link = (uint8_t)take(&w->in, LINK_SLOTS + 1) };
 
@@ -379,6 +379,8 @@ static void event_link(struct world *w)
 		ev.down = take(&w->in, DOWN_RENEW + 1);
 	if (ev.kind == EV_CHECKED)
 		ev.bytes_wait = coin(w);
+	if (ev.kind == EV_SLOW)
+		ev.sent = (uint64_t)w->f.now * 1000;
 	send(w, &ev);
 }
 

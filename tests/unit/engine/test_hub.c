@@ -57,6 +57,8 @@ static uint8_t next_slot; /* of the link that asks next */
 static struct batch *big;
 static link_set targets;
 static int copies;
+static link_set trailing;    /* links that had an EV_SLOW */
+static atomic_llong hold_ms; /* of node_hold_ms, for those links */
 
 static int count(enum event_kind k)
 {
@@ -148,6 +150,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		cause = ev->down;
 	if (ev->kind == EV_DIALED && count(EV_DIALED) == 0)
 		first_dial = ev->dialed.result;
+	if (ev->kind == EV_SLOW)
+		trailing |= link_bit(ev->link);
 	if (ev->kind == EV_PUBLISH)
 		next_seq += slice_count(&ev->publish) < takes_max
 				    ? slice_count(&ev->publish)
@@ -210,6 +214,16 @@ struct node_stats node_stats(const struct node *n)
 int64_t node_window_ms(const struct node *n, int64_t now_ms)
 {
 	return -1;
+}
+
+link_set node_trailing(const struct node *n)
+{
+	return trailing;
+}
+
+int64_t node_hold_ms(const struct node *n, link_set links, bool forwards)
+{
+	return (links & trailing) != 0 ? hold_ms : 0;
 }
 
 void node_view(struct node *n, int64_t now_ms, const struct msg_look *m,
@@ -346,6 +360,8 @@ static void open_hub(struct fixture *f)
 	takes_max = UINT64_MAX;
 	targets = 1;
 	copies = 1;
+	trailing = 0;
+	hold_ms = 0;
 	o.self.addr = local_addr(ADDR_V4);
 	o.self.addr.port = 4000;
 	assert_ok(hub_new(&f->peer.run.member.hub, &f->peer.run.member, &o));
@@ -716,6 +732,65 @@ FIXTURE_TEST(a_reader_waits_once_for_a_neighbor_that_is_stuck)
 	hear(f, 10); /* does not fit any more: told, not waited for */
 	assert_int_equal(count(EV_FULL), 2);
 	assert_true(clock_ms() < until_ms);
+}
+
+FIXTURE_TEST(a_publisher_lets_a_slow_link_trail_if_another_has_room)
+{
+	node.on[EV_PUBLISH] = SEND;
+	stuff(f->near[0]);
+	publish(f);
+	assert_false(hub_has_room(f->peer.run.member.hub));
+	hub_wait_room(f->peer.run.member.hub);
+	assert_int_equal(trailing, 1);
+	assert_int_equal(count(EV_FULL), 0);
+	assert_true(hub_has_room(f->peer.run.member.hub));
+}
+
+FIXTURE_TEST(a_publisher_waits_as_before_if_all_links_are_slow)
+{
+	node.on[EV_PUBLISH] = SEND;
+	f->config.gossip.forward_wait_ms = 3 * SLOW_SPAN_MS;
+	targets = 3;
+	stuff(f->near[0]);
+	stuff(f->near[1]);
+	publish(f);
+	hub_wait_room(f->peer.run.member.hub);
+	assert_int_equal(trailing, 0);
+	assert_int_equal(count(EV_FULL), 2);
+}
+
+FIXTURE_TEST(a_reader_lets_a_slow_link_trail)
+{
+	node.on[EV_MESSAGES] = SEND;
+	targets = 3;
+	stuff(f->near[0]);
+	stuff(f->near[1]);
+	hear(f, 10);
+	hear(f, 10);
+	assert_int_equal(trailing, 3);
+	assert_int_equal(count(EV_FULL), 0);
+}
+
+/* Returns whether the next message from link 1 waits for those links. */
+static bool reader_is_held(struct fixture *f, link_set links, int64_t ms)
+{
+	trailing = links;
+	hold_ms = clock_ms() + ms;
+	hear(f, 10);
+	return clock_ms() >= hold_ms;
+}
+
+FIXTURE_TEST(the_node_holds_back_publishers_and_other_readers)
+{
+	node.on[EV_MESSAGES] = DELIVER;
+	assert_false(reader_is_held(f, 2, PATIENCE_MS));
+	assert_true(reader_is_held(f, 1, 100));
+	assert_true(count(EV_SLOW) > 0);
+	hold_ms = clock_ms() + PATIENCE_MS;
+	assert_false(hub_has_room(f->peer.run.member.hub));
+	hold_ms = clock_ms() + 100;
+	hub_wait_room(f->peer.run.member.hub);
+	assert_true(clock_ms() >= hold_ms);
 }
 
 static void *read_all(void *arg)

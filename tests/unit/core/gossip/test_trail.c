@@ -1,0 +1,416 @@
+/* A slow neighbor trails the others. Link 0 brings the stream, link 1 is slow,
+ * and link 2 is healthy. */
+#include "node_fixture.h"
+
+#define SLOW 1
+#define HEALTHY 2
+#define BATCH 50 /* messages of about 1,300 bytes in the store */
+#define STORE_BYTES (UINT64_C(8) << 20)
+#define LEAD_BYTES (STORE_BYTES / 8 * 3)
+
+static uint64_t newest, moved;
+
+static const char *text(void)
+{
+	static char bytes[1001];
+
+	memset(bytes, 'x', sizeof bytes - 1);
+	return bytes;
+}
+
+static void hear_batch(struct fixture *f, uint8_t slot, unsigned run,
+		       uint64_t first)
+{
+	struct identity from = other_run(run);
+	struct batch *b = batch_of(&from, first, first + BATCH - 1, text());
+
+	hear_slice(f, slot, batch_all(b), 0, 0);
+	batch_release(b);
+}
+
+static void stream(struct fixture *f)
+{
+	hear_batch(f, 0, 1, newest + 1);
+	newest += BATCH;
+}
+
+static void stream_to(struct fixture *f, uint64_t bytes)
+{
+	while (f->node->g.store.arrived_bytes < bytes)
+		stream(f);
+}
+
+static void progress(struct fixture *f, int64_t ms, uint64_t bytes_per_ms)
+{
+	f->now += ms;
+	moved += (uint64_t)ms * bytes_per_ms;
+	step(f, &(struct event){ EV_SLOW, .link = SLOW, .sent = moved });
+}
+
+static struct fixture *fixture_feeding(struct addr slow)
+{
+	struct fixture *f = fixture_new(1);
+	struct identity id = { .incarnation = 7000, .addr = slow };
+
+	f->config.gossip.store_bytes = STORE_BYTES;
+	f->config.gossip.keeps_all = true;
+	fixture_relink(f, 1);
+	assert_int_equal(request(f, &id), SLOW);
+	assert_int_equal(link_up(f, 2), HEALTHY);
+	hear_graft_all(f, SLOW);
+	hear_graft_all(f, HEALTHY);
+	newest = 0;
+	moved = 1;
+	stream(f);
+	return f;
+}
+
+static struct fixture *fixture_trailing(struct addr slow)
+{
+	struct fixture *f = fixture_feeding(slow);
+
+	progress(f, 0, 0);
+	assert_int_equal(node_trailing(f->node), link_bit(SLOW));
+	return f;
+}
+
+static bool holds(const struct fixture *f, bool forwards)
+{
+	return node_hold_ms(f->node, link_bit(SLOW), forwards) > f->now;
+}
+
+/* Drains the link once, and checks that it is sent the messages from *next on.
+ * Returns their number. */
+static uint64_t drain(struct fixture *f, uint64_t *next)
+{
+	const struct effect *e;
+
+	link_event(f, SLOW, EV_DRAINED);
+	for (size_t i = 0; (e = effect_at(f, EF_SEND, i)) != NULL; i++) {
+		assert_int_equal(e->links, link_bit(SLOW));
+		assert_int_equal(e->send.flags, 0);
+		assert_int_equal(e->send.v.first, *next);
+		*next = e->send.v.last + 1;
+	}
+	return sent_count(f, SLOW);
+}
+
+static void ask(struct fixture *f, uint64_t first, uint64_t last)
+{
+	struct identity from = other_run(1);
+
+	hear_range(f, SLOW, MSG_GET_DATA, &from, first, last);
+}
+
+static void announce(struct fixture *f, uint8_t slot, uint64_t first,
+		     uint64_t last)
+{
+	struct identity from = other_run(1);
+
+	hear_range(f, slot, MSG_HAVE, &from, first, last);
+}
+
+/* --- sending from the store -------------------------------------------- */
+
+TEST(a_trailing_link_gets_every_message_once_as_it_drains)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	uint64_t next = newest + 1, count;
+
+	for (int i = 0; i < 20; i++) {
+		stream(f);
+		assert_int_equal(sent_to(f), link_bit(HEALTHY));
+	}
+	while ((count = drain(f, &next)) > 0) {
+		assert_true(count < 300);
+		assert_int_equal(effect_one(f, EF_WATCH)->link, SLOW);
+	}
+	assert_int_equal(next, newest + 1);
+	assert_int_equal(node_trailing(f->node), link_bit(SLOW));
+	progress(f, 1000, 0);
+	assert_int_equal(effect_one(f, EF_WATCH)->link, SLOW);
+	link_event(f, SLOW, EV_DRAINED);
+	assert_int_equal(node_trailing(f->node), 0);
+	stream(f);
+	assert_int_equal(sent_to(f), link_bit(SLOW) | link_bit(HEALTHY));
+	fixture_free(f);
+}
+
+TEST(deferred_messages_are_announced)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	struct identity from = other_run(1);
+
+	stream(f);
+	assert_true(wait_said(f, MSG_HAVE, 1000));
+	check_only(&said_to(f, SLOW, MSG_HAVE, 0)->have.ranges, &from,
+		   BATCH + 1, 2 * BATCH);
+	fixture_free(f);
+}
+
+TEST(a_quiet_run_does_not_wait_behind_a_loud_one)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	struct identity quiet = other_run(2);
+	bool sent = false;
+
+	stream_to(f, LEAD_BYTES / 2);
+	hear_batch(f, 0, 2, 1);
+	for (int i = 0; i < 2; i++) {
+		link_event(f, SLOW, EV_DRAINED);
+		sent |= identity_equal(
+			&effect_at(f, EF_SEND, 0)->send.v.batch->run, &quiet);
+	}
+	assert_true(sent);
+	fixture_free(f);
+}
+
+TEST(a_request_for_what_is_on_its_way_is_not_answered)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	uint64_t next = newest + 1;
+
+	stream_to(f, LEAD_BYTES / 2);
+	drain(f, &next);
+	ask(f, BATCH + 1, next + 10);
+	assert_int_equal(sent_to(f), 0);
+	assert_true(drain(f, &next) > 0);
+	fixture_free(f);
+}
+
+TEST(a_request_for_evicted_messages_is_denied)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream_to(f, 2 * STORE_BYTES);
+	ask(f, BATCH + 1, 2 * BATCH);
+	assert_non_null(said_to(f, SLOW, MSG_NOT_FOUND, 0));
+	fixture_free(f);
+}
+
+TEST(what_the_neighbor_has_or_has_pruned_is_not_sent)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	struct identity from = other_run(1);
+	uint64_t next = 301;
+
+	stream_to(f, LEAD_BYTES / 2);
+	announce(f, SLOW, 1, 300);
+	assert_true(drain(f, &next) > 0);
+	hear_run(f, SLOW, MSG_PRUNE, &from);
+	assert_int_equal(drain(f, &next), 0);
+	fixture_free(f);
+}
+
+TEST(own_messages_are_acknowledged_only_once_they_are_sent)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	const struct span *has = &f->node->g.links[SLOW].has;
+
+	for (int i = 0; i < 2; i++)
+		batch_release(publish(f, "text").batch);
+	assert_int_equal(has->last, 0);
+	link_event(f, SLOW, EV_DRAINED);
+	assert_int_equal(has->last, 2);
+	fixture_free(f);
+}
+
+TEST(a_congested_or_lost_link_does_not_trail)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream(f);
+	link_event(f, SLOW, EV_FULL);
+	progress(f, 1, 1);
+	assert_int_equal(node_trailing(f->node), 0);
+	link_event(f, SLOW, EV_DRAINED);
+	progress(f, 1, 1);
+	assert_int_equal(node_trailing(f->node), link_bit(SLOW));
+	link_down(f, SLOW, DOWN_RESET);
+	assert_int_equal(node_trailing(f->node), 0);
+	fixture_free(f);
+}
+
+/* --- holding the stream ------------------------------------------------ */
+
+TEST(a_third_of_the_store_waits_for_nobody)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	uint64_t next = newest + 1;
+
+	stream_to(f, STORE_BYTES / 3);
+	assert_false(holds(f, false) || holds(f, true));
+	stream_to(f, LEAD_BYTES + 200000);
+	assert_true(holds(f, false) && holds(f, true));
+	assert_true(node_hold_ms(f->node, link_bit(HEALTHY), true) <= f->now);
+	drain(f, &next);
+	assert_false(holds(f, false) || holds(f, true));
+	fixture_free(f);
+}
+
+TEST(the_number_of_messages_limits_the_lead_too)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	f->node->g.store.count_max = 20 * BATCH;
+	for (int i = 0; i < 7; i++)
+		stream(f);
+	assert_false(holds(f, false));
+	for (int i = 0; i < 3; i++)
+		stream(f);
+	assert_true(holds(f, false));
+	fixture_free(f);
+}
+
+TEST(only_a_neighbor_that_keeps_up_its_rate_is_waited_for)
+{
+	static const struct {
+		bool relayed;
+		uint64_t bytes_per_ms;
+		bool publisher, forwarder;
+	} cases[] = {
+		{ false, 0, false, false },  { false, 32, false, false },
+		{ false, 250, true, true },  { true, 32, false, false },
+		{ true, 2000, true, false }, { true, 6000, true, true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+		struct fixture *f = fixture_trailing(
+			cases[i].relayed ? relayed_addr(1) : number_addr(1));
+
+		stream_to(f, LEAD_BYTES + 200000);
+		for (int k = 0; k < 30; k++)
+			progress(f, 100, cases[i].bytes_per_ms);
+		stream(f);
+		assert_int_equal(holds(f, false), cases[i].publisher);
+		assert_int_equal(holds(f, true), cases[i].forwarder);
+		fixture_free(f);
+	}
+}
+
+TEST(a_fast_neighbor_that_freezes_is_waited_for_three_seconds_at_most)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream(f);
+	progress(f, 1000, 100000);
+	stream_to(f, 2 * LEAD_BYTES);
+	progress(f, 2900, 0);
+	assert_true(holds(f, false));
+	progress(f, 100, 0);
+	stream(f);
+	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
+TEST(a_lone_message_waits_only_as_long_as_it_takes_at_the_minimum_rate)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream_to(f, 2 * LEAD_BYTES);
+	progress(f, 5000, 1000);
+	batch_release(publish(f, "text").batch);
+	f->now += 3;
+	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
+TEST(a_neighbor_that_fetches_from_far_back_is_waited_for)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	uint64_t next = 0;
+
+	stream_to(f, LEAD_BYTES + 200000);
+	ask(f, newest - 10, newest);
+	assert_int_equal(node_trailing(f->node), 0);
+	ask(f, 1, 10);
+	assert_int_equal(sent_count(f, SLOW), 10);
+	stream(f);
+	assert_int_equal(sent_to(f), link_bit(HEALTHY));
+	assert_int_equal(drain(f, &next), 0);
+	assert_true(holds(f, false));
+	f->now += 2000; /* only what it has fetched elsewhere shows its rate */
+	announce(f, SLOW, 1, 500);
+	stream_to(f, LEAD_BYTES + 900000);
+	assert_true(holds(f, false));
+	ask(f, 1500, 1510);
+	assert_false(holds(f, false));
+	ask(f, newest - 10, newest);
+	link_event(f, SLOW, EV_DRAINED);
+	assert_int_equal(node_trailing(f->node), 0);
+	fixture_free(f);
+}
+
+TEST(a_neighbor_that_fetches_old_history_does_not_trail)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, LEAD_BYTES + 200000);
+	f->now += 11000;
+	ask(f, 1, 10);
+	assert_int_equal(node_trailing(f->node), 0);
+	fixture_free(f);
+}
+
+TEST(a_forwarder_that_lacks_half_a_store_waits_for_nobody)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream_to(f, LEAD_BYTES + 200000);
+	announce(f, HEALTHY, newest + 2500, newest + 2500);
+	stream(f);
+	assert_true(holds(f, true));
+	announce(f, HEALTHY, newest + 4000, newest + 4000);
+	stream(f);
+	assert_false(holds(f, true));
+	fixture_free(f);
+}
+
+/* --- when this peer is behind ------------------------------------------ */
+
+TEST(a_peer_that_trails_gives_its_parent_more_time)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	announce(f, 0, newest + 1, newest + 1000);
+	stream(f);
+	assert_false(wait_said(f, MSG_GET_DATA, 900));
+	assert_true(wait_said(f, MSG_GET_DATA, 200));
+	fixture_free(f);
+}
+
+TEST(a_peer_that_trails_stops_feeding_the_others_once)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	struct identity from = other_run(1);
+
+	announce(f, 0, newest + 1, newest + 1000);
+	stream(f);
+	assert_int_equal(sent_to(f), 0);
+	hear_run(f, HEALTHY, MSG_GRAFT, &from);
+	stream(f);
+	assert_int_equal(sent_to(f), link_bit(HEALTHY));
+	fixture_free(f);
+}
+
+/* Returns whether a parent that keeps feeding is passed over. */
+static bool passes_over_parent(uint8_t announcer, uint64_t ahead)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	bool asks = false;
+
+	announce(f, announcer, newest + 1, newest + ahead);
+	for (int i = 0; i < 10 && !asks; i++) {
+		stream(f);
+		asks = wait_said(f, MSG_GET_DATA, 50);
+	}
+	fixture_free(f);
+	return asks;
+}
+
+TEST(a_slow_parent_is_left_before_the_store_overtakes_this_peer)
+{
+	assert_false(passes_over_parent(HEALTHY, 2500));
+	assert_true(passes_over_parent(HEALTHY, 5000));
+	assert_false(passes_over_parent(0, 5000));
+}
