@@ -15,6 +15,8 @@
 #define CREDIT_MAX 16384 /* about TCP's initial window */
 #define RATE_MIN 4096U   /* below this, requests would time out */
 #define BURST_MS 100 /* of unused files_rate may be saved up */
+#define TAKER_MS 3000 /* to measure the rate of a taker */
+#define FINISH_S 10   /* a taker that needs no longer gets no company */
 
 /* Adds bytes, and returns those of the period that ends now. */
 static uint64_t meter_add(struct meter *m, int64_t now_ms, uint32_t bytes)
@@ -108,4 +110,20 @@ int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
 	l->granted = MIN(l->granted, l->used + per_ms * BURST_MS);
 	l->granted_ms = now_ms;
 	return mark > l->granted ? (int64_t)((mark - l->granted) / per_ms) : 0;
+}
+
+uint64_t taken_rate(struct taken t, int64_t now_ms, int64_t rtt_ms)
+{
+	int64_t ms = now_ms - t.since_ms;
+
+	if (ms < TAKER_MS + GROWTH_ROUND_TRIPS * rtt_ms)
+		return 0;
+	return MAX(t.bytes * 1000 / (uint64_t)ms, 1);
+}
+
+bool taken_is_slow(struct taken t, uint64_t rate, uint64_t size,
+		   uint64_t files_rate)
+{
+	return rate > 0 && t.bytes + FINISH_S * rate < size &&
+	       (files_rate == 0 || 2 * rate < files_rate);
 }

@@ -6,6 +6,7 @@
 #include "core/transfer/pieces.h"
 
 #define METER_SLOTS 16
+#define GROWTH_ROUND_TRIPS 10 /* until a window can show a fast uplink */
 
 /* Counts the bytes of a recent period. */
 struct meter {
@@ -54,5 +55,18 @@ bool rate_is_low(uint64_t rate);
  * rate: in bytes a second. */
 int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
 		     int64_t now_ms);
+
+/* What a relayed machine has sent of a file, to one taker or to all. */
+struct taken {
+	int64_t since_ms;
+	uint64_t bytes;
+};
+
+/* Returns the bytes a second, at least 1; or 0 if it is too early to tell. */
+uint64_t taken_rate(struct taken t, int64_t now_ms, int64_t rtt_ms);
+/* Tells whether a second taker may help, if the uplink is idle: the first one
+ * is far from done, and files_rate is not what slows it. */
+bool taken_is_slow(struct taken t, uint64_t rate, uint64_t size,
+		   uint64_t files_rate);
 
 #endif

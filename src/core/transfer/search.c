@@ -1,6 +1,6 @@
 #include "core/transfer/search.h"
 
-#include "core/transfer/pieces.h"
+#include "core/transfer/pace.h"
 
 #include <sys/param.h>
 
@@ -15,7 +15,7 @@
 #define STALL_MS 500 /* for each known machine, so that few ask the writer */
 #define STALL_AWAITED_MS 5000 /* the most while a user waits */
 #define CHANGE_MS INT64_C(5000) /* until another source is tried; doubles */
-#define GROWTH_ROUND_TRIPS 10   /* until a window can show a fast uplink */
+#define ANSWER_MS INT64_C(500)  /* plus two round trips; it doubles twice */
 #define PATIENCE_MS 8000        /* with cheap sources that make no progress */
 #define PATIENCE_WRITER_MS 3000 /* before a server asks a relayed writer */
 #define CHEAP_ROUNDS 2U     /* the second one goes beyond the neighbors */
@@ -33,13 +33,31 @@ void search_add(struct search *s, struct candidate source)
 		s->queue[s->queued++] = source;
 }
 
+/* Tells whether cheaper sources than relayed ones make or promise progress. */
+static bool is_supplied(const struct search *s, bool first)
+{
+	int64_t cheap_ms = first ? s->supply_ms : MAX(s->supply_ms, s->hope_ms);
+
+	return cheap_ms != 0 &&
+	       s->round_ms <
+		       cheap_ms + (first ? PATIENCE_WRITER_MS : PATIENCE_MS);
+}
+
+/* The server that takes the first copy may be slow. Only the writer can tell,
+ * so it is asked at doubling intervals until some server has the file. */
+static bool offers_help(const struct search *s, int64_t now_ms)
+{
+	return s->hope_ms != 0 && !s->copied &&
+	       now_ms - s->hope_ms >=
+		       MAX(PATIENCE_WRITER_MS, 2 * (s->writer_ms - s->hope_ms));
+}
+
 enum source_cost search_cost(const struct search *s,
 			     const struct search_facts *f,
 			     const struct candidate *source)
 {
 	/* Some server must take the first copy from a relayed writer. */
 	bool first = source->writer && !f->relayed;
-	int64_t cheap_ms = first ? s->supply_ms : MAX(s->supply_ms, s->hope_ms);
 
 	if (source->absent && !source->writer &&
 	    f->now_ms < s->progress_ms + PATIENCE_MS)
@@ -48,10 +66,9 @@ enum source_cost search_cost(const struct search *s,
 		return COST_LAN;
 	if (!addr_is_relayed(&source->address))
 		return COST_DIRECT;
-	if (f->spoiled)
+	if (f->spoiled || (first && offers_help(s, f->now_ms)))
 		return COST_RELAYED;
-	if (cheap_ms != 0 &&
-	    s->round_ms < cheap_ms + (first ? PATIENCE_WRITER_MS : PATIENCE_MS))
+	if (is_supplied(s, first))
 		return COST_TOO_HIGH;
 	return source->writer || s->failures >= CHEAP_ROUNDS ? COST_RELAYED
 							     : COST_TOO_HIGH;
@@ -63,6 +80,7 @@ bool search_note(struct search *s, enum source_cost cost,
 	if (m->state < FILE_FETCHING)
 		return false;
 	s->company |= cost != COST_LAN;
+	s->copied |= cost != COST_RELAYED && m->state != FILE_FETCHING;
 	if (cost == COST_DIRECT && s->hope_ms == 0)
 		s->hope_ms = now_ms;
 	if (cost == COST_DIRECT && m->state == FILE_BUSY && m->held > own)
@@ -149,12 +167,17 @@ enum search_step search_next(struct search *s, const struct search_facts *f,
 	enum source_cost cost = cheapest(s, f, rng, &i);
 
 	if (f->connections >= (f->fast ? SOURCES_MAX : 1) ||
+	    f->connections + f->silent >= SOURCES_MAX ||
 	    (cost > s->dialed && f->unanswered > 0))
 		return SEARCH_WAIT;
 	if (cost != COST_TOO_HIGH) {
 		*out = s->queue[i];
 		s->queue[i] = s->queue[--s->queued];
 		s->dialed = cost;
+		s->offered = cost == COST_RELAYED && !f->spoiled &&
+			     is_supplied(s, true);
+		if (out->writer)
+			s->writer_ms = f->now_ms;
 		return SEARCH_DIAL;
 	}
 	s->queued = 0;
@@ -184,6 +207,18 @@ void search_succeeded(struct search *s)
 {
 	s->failures = 0;
 	s->due_ms = 0;
+}
+
+int64_t search_patience_ms(unsigned failures, int64_t rtt_ms)
+{
+	return (ANSWER_MS << MIN(failures, 2U)) + 2 * rtt_ms;
+}
+
+void search_timed_out(struct search *s, unsigned failures, int64_t now_ms)
+{
+	s->failures = MIN(s->failures, failures + 1);
+	s->due_ms = MIN(s->due_ms,
+			now_ms + (PAUSE_MS << MIN(failures, DOUBLINGS_MAX)));
 }
 
 bool search_wants_change(struct search *s, int64_t drawing_ms)

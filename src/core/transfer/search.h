@@ -37,6 +37,7 @@ struct search {
 	unsigned failures;      /* rounds since a source has delivered */
 	unsigned changes;       /* of the only source on a slow uplink */
 	bool company;           /* a neighbor has said that it fetches too */
+	bool copied;            /* a source that is not relayed has all of it */
 	bool misled;         /* wrong bytes came since SEARCH_MACHINES */
 	int64_t round_ms;    /* when the last round began */
 	int64_t due_ms;      /* of the next round */
@@ -44,7 +45,9 @@ struct search {
 	int64_t rtt_ms;      /* to the source of that byte */
 	int64_t stall_ms;    /* how long to rely on the neighbors alone */
 	int64_t asked_ms;    /* when a user began to wait */
+	int64_t writer_ms;   /* when the writer was last dialed */
 	enum source_cost dialed; /* of the latest connection */
+	bool offered;            /* that one is only for a second copy */
 	/* Of the sources that are cheaper than relayed ones: */
 	uint64_t most[COST_RELAYED]; /* bytes that one has held */
 	int64_t hope_ms;   /* when the first said that it fetches; or 0 */
@@ -55,6 +58,7 @@ struct search {
 struct search_facts {
 	int64_t now_ms;
 	unsigned connections, unanswered; /* the latter among the former */
+	unsigned silent; /* further connections, whose answer is overdue */
 	size_t machines;
 	bool fast;    /* see uplink_is_fast */
 	bool awaited; /* a user is waiting */
@@ -79,6 +83,12 @@ enum search_step search_next(struct search *s, const struct search_facts *f,
 void search_add(struct search *s, struct candidate source);
 /* Records the end of a connection that has delivered correct bytes. */
 void search_succeeded(struct search *s);
+/* Returns after how long without an answer a source is silent. The search then
+ * goes on, but keeps the connection, because there may be no other source. */
+int64_t search_patience_ms(unsigned failures, int64_t rtt_ms);
+/* Records the timeout of a silent source, which was dialed after so many failed
+ * rounds. The rounds since then count as one, so it is soon asked again. */
+void search_timed_out(struct search *s, unsigned failures, int64_t now_ms);
 /* Tells whether the only source on a slow uplink has had its turn: the source
  * may be what is slow. */
 bool search_wants_change(struct search *s, int64_t drawing_ms);

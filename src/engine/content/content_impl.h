@@ -37,7 +37,16 @@ struct draw {
 	bool answered;
 	bool leads; /* it gets the file for this LAN, so no other is needed */
 	int64_t since_ms; /* of its first byte; or 0 */
+	_Atomic int64_t
+		silent_ms; /* from then on its answer is overdue; or 0 */
 };
+
+static inline bool draw_is_silent(const struct draw *d, int64_t now_ms)
+{
+	int64_t silent_ms = d->silent_ms;
+
+	return silent_ms != 0 && now_ms >= silent_ms;
+}
 
 struct download {
 	struct pieces pieces; /* of the list, until `listed` */
@@ -63,6 +72,9 @@ struct blob {
 	unsigned jobs;    /* that use it, its ref and its download */
 	/* Connections from outside the LAN; [1] counts the throttled ones. */
 	unsigned served[2];
+	struct taken taken; /* by those, since the first of them began */
+	int64_t taken_ms;   /* when they last got a part */
+	int64_t second_ms;  /* no second taker is tried before */
 	uint64_t progress; /* see content_info.received */
 	int64_t waits_ms;  /* since when it waits for its turn; or 0 */
 	int64_t favored_ms; /* until then it precedes all others */

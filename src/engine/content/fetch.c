@@ -15,6 +15,7 @@
 
 #define REQUESTS_MAX 32 /* outstanding */
 #define MISS_MS 300000  /* for which a failed dial is remembered */
+#define SILENT_MS 10000 /* likewise a silent source */
 #define RECORD_MS 1000  /* for a record to reach the rest of the LAN */
 #define RECORD_PAUSE_MS 50
 #define STREAM_MIN_BYTES 16384 /* a stream takes megabytes of memory */
@@ -26,6 +27,7 @@ struct fetch {
 	struct blob *blob;
 	struct download *download;
 	unsigned place;
+	unsigned failures; /* of the search, at the dial */
 	struct talk talk;
 	struct pace pace;
 	int fd; /* of the part */
@@ -33,6 +35,7 @@ struct fetch {
 	int64_t offer_ms; /* when it last had something to request */
 	enum file_state state;
 	bool has_list;
+	bool offers;   /* see search.offered */
 	bool precedes; /* it is in the LAN, and has a lower address */
 	bool lags;     /* it has a low files_rate, unlike this machine */
 	struct msg_part requests[REQUESTS_MAX];
@@ -61,6 +64,8 @@ static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
 					    b->partial ? SUMMARY_BYTES : 0 };
 	}
 	m.stream = f->asked_ms == 0 && f->blob->ref.size > STREAM_MIN_BYTES;
+	f->draw.silent_ms = clock_ms() + (m.wait ? NEWS_MS : 0) +
+			    search_patience_ms(f->failures, f->pace.rtt_ms);
 	m.throttled = source_is_throttled(f->content);
 	return source_ask(&f->talk, &f->blob->ref, m, timeout_ms(f), reply);
 }
@@ -111,6 +116,7 @@ static enum err refresh(struct fetch *f, bool wait)
 	if (!f->draw.answered)
 		content_wake(f->content);
 	f->draw.answered = true;
+	f->draw.silent_ms = 0;
 	mutex_unlock(&f->content->mu);
 	message_clear(&reply);
 	return f->state == FILE_WHOLE || f->state == FILE_FETCHING
@@ -356,7 +362,7 @@ static enum err ask_first(struct fetch *f)
 	int64_t end_ms = clock_ms() + RECORD_MS;
 	enum err e;
 
-	while ((e = refresh(f, false)) == ERR_NOT_FOUND && f->draw.leads &&
+	while ((e = refresh(f, f->offers)) == ERR_NOT_FOUND && f->draw.leads &&
 	       f->state == FILE_UNKNOWN && clock_ms() < end_ms)
 		(void)waker_sleep(&f->draw.waker, clock_ms() + RECORD_PAUSE_MS);
 	return e;
@@ -392,6 +398,19 @@ static enum err draw_all(struct fetch *f)
 	return e;
 }
 
+/* Records the end of a silent source. If the download went on without it, the
+ * next files do not wait for it either. */
+static void note_silence_locked(struct fetch *f, enum err e)
+{
+	const struct addr *a = &f->draw.address;
+
+	if (waker_stopped(&f->draw.waker))
+		*source_miss(f->content, a) =
+			(struct miss){ *a, clock_ms() + SILENT_MS };
+	else if (e == ERR_TIMEOUT)
+		search_timed_out(&f->download->search, f->failures, clock_ms());
+}
+
 static void run(struct job *job, struct waker *w, bool stopped)
 {
 	struct fetch *f = (struct fetch *)job;
@@ -406,6 +425,8 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	files_close(f->fd);
 	packer_free(&f->packer);
 	mutex_lock(&c->mu);
+	if (draw_is_silent(&f->draw, clock_ms()))
+		note_silence_locked(f, e);
 	f->download->no_base |= e == ERR_SYNTAX;
 	pieces_abandon(&f->download->pieces, f->place);
 	f->download->search.misled |= e == ERR_SYNTAX;
@@ -431,6 +452,8 @@ void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
 	f->job.run = run;
 	f->draw.address = *a;
 	f->draw.cost = b->download->search.dialed;
+	f->failures = b->download->search.failures;
+	f->offers = b->download->search.offered;
 	f->content = c;
 	f->blob = b;
 	f->download = b->download;

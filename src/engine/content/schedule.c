@@ -36,14 +36,15 @@ struct pass {
 	struct blob *longest; /* of those that wait for their turn */
 };
 
-/* Ends the connections of a download, except for the first `kept`. */
+/* Ends the connections of a download, except for the first `kept`. Silent ones
+ * before those stay too, because they do not use the uplink. */
 static void cancel(struct content *c, struct blob *b, unsigned kept)
 {
 	for (unsigned i = 0; i < SOURCES_MAX && b->download != NULL; i++) {
 		struct draw *d = b->download->draws[i];
 
 		if (d != NULL && kept > 0) {
-			kept--;
+			kept -= !draw_is_silent(d, clock_ms());
 		} else if (d != NULL && !waker_stopped(&d->waker)) {
 			waker_stop(&d->waker);
 			cond_broadcast(&c->news);
@@ -55,12 +56,13 @@ static void cancel(struct content *c, struct blob *b, unsigned kept)
 
 /* Tells whether a machine in the LAN supplies the file. If so, it ends the
  * connections that leave the LAN. */
-static bool follow_leader(struct download *d)
+static bool follow_leader(struct download *d, int64_t now_ms)
 {
 	bool led = false;
 
 	for (unsigned i = 0; i < SOURCES_MAX; i++)
-		led |= d->draws[i] != NULL && d->draws[i]->leads;
+		led |= d->draws[i] != NULL && d->draws[i]->leads &&
+		       !draw_is_silent(d->draws[i], now_ms);
 	for (unsigned i = 0; i < SOURCES_MAX && led; i++)
 		if (d->draws[i] != NULL && d->draws[i]->cost != COST_LAN)
 			waker_stop(&d->draws[i]->waker);
@@ -81,9 +83,14 @@ static bool search_locked(struct content *c, struct blob *b,
 	struct candidate s;
 
 	for (unsigned i = 0; i < SOURCES_MAX; i++) {
-		facts.connections += d->draws[i] != NULL;
-		facts.unanswered +=
-			d->draws[i] != NULL && !d->draws[i]->answered;
+		const struct draw *draw = d->draws[i];
+
+		if (draw != NULL && draw_is_silent(draw, p->now_ms)) {
+			facts.silent++;
+		} else if (draw != NULL) {
+			facts.connections++;
+			facts.unanswered += !draw->answered;
+		}
 	}
 	step = search_next(&d->search, &facts, &c->budget_ms, &c->rng, &s);
 	if (step == SEARCH_DIAL)
@@ -127,7 +134,7 @@ static bool advance_locked(struct content *c, struct blob *b, struct pass *p)
 			part_work_locked(c, b);
 		return false;
 	}
-	if (follow_leader(d))
+	if (follow_leader(d, p->now_ms))
 		return ms >= 0 || d->search.most[COST_LAN] > 0;
 	if (!p->fast)
 		cancel(c, b, search_wants_change(&d->search, ms) ? 0 : 1);

@@ -1,9 +1,10 @@
 /* Answers Get File and Get Part on one connection, which is about one file. */
 #include "engine/content/content_impl.h"
 
+#include "io/net/sock.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
-#include "engine/member/hub/hub.h"
+#include "engine/member/hub/hub_uplink.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -11,6 +12,8 @@
 
 #define SERVED_MAX 16 /* connections; as many again for unserved files */
 #define IDLE_MS 30000 /* then a silent requester is dropped */
+#define TRIAL_PAUSE_MS 60000 /* because a failed trial wastes the uplink */
+#define RETURN_MS 3000 /* a slow taker tries other sources, and comes back */
 #define CHECK_MS 200 /* between checks whether the daemon is stopping */
 
 struct serving {
@@ -20,6 +23,9 @@ struct serving {
 	bool busy;      /* it gets no bytes */
 	bool counted;   /* in blob.served */
 	bool throttled; /* the requester has a low files_rate */
+	struct taken taken;
+	int64_t rtt_ms;
+	uint64_t to_beat; /* in a trial, the first taker's rate; or 0 */
 	uint64_t told;  /* the progress in the last answer */
 	int fd;         /* the content; -1 until it is needed */
 	struct digest *list;
@@ -142,6 +148,28 @@ static int load(struct serving *s, const struct msg_part *m)
 	return 0;
 }
 
+/* Counts a part. Returns false if a second taker has failed its trial: unless
+ * it is twice as fast as the first was, that one was not the limit. */
+static bool count_part(struct serving *s, uint32_t bytes)
+{
+	uint64_t least = 2 * s->to_beat, rate = 0;
+	struct blob *b;
+
+	s->taken.bytes += bytes;
+	mutex_lock(&s->content->mu);
+	b = catalog_find(s->content, &s->ref);
+	if (b != NULL && s->counted) {
+		b->taken.bytes += bytes;
+		b->taken_ms = clock_ms();
+	}
+	mutex_unlock(&s->content->mu);
+	if (least > 0)
+		rate = taken_rate(s->taken, clock_ms(), s->rtt_ms);
+	if (rate > 0)
+		s->to_beat = 0;
+	return rate == 0 || rate >= least;
+}
+
 static enum err answer_part(struct serving *s, const struct msg_part *m)
 {
 	struct message reply = { .type = MSG_PART, .part = *m };
@@ -159,6 +187,8 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 			data.n = file_piece_size(s->ref.size, s->index) -
 				 m->offset % PIECE_BYTES;
 		data = pack(&s->packer, &reply.part, data);
+		if (!count_part(s, reply.part.length))
+			return ERR_STOPPED;
 		return talk_send_with(s->talk, &reply, data,
 				      clock_ms() + IDLE_MS);
 	}
@@ -170,25 +200,52 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 	return ERR_NOT_FOUND;
 }
 
+/* Begins the trial of a second taker if the first is slow. */
+static bool begin_trial_locked(struct serving *s, struct blob *b)
+{
+	int64_t now_ms = s->taken.since_ms;
+	uint64_t rate = taken_rate(b->taken, now_ms, s->rtt_ms);
+
+	if (now_ms < b->second_ms ||
+	    !taken_is_slow(b->taken, rate, b->ref.size,
+			   s->content->me->config->store.files_rate))
+		return false;
+	b->second_ms = now_ms + TRIAL_PAUSE_MS;
+	s->to_beat = rate;
+	return true;
+}
+
 /* Takes a place for the connection, if one is free. Each file has a spare one,
  * so that large files hold up no other. A relayed machine sends a file out of
  * its LAN to one machine at a time, which passes it on. A throttled one
- * would be too slow at that, so it keeps out only other throttled ones. */
-static bool take_place(struct serving *s, bool lan)
+ * would be too slow at that, so it keeps out only other throttled ones. A
+ * requester with `wait` has another source, and is taken only on trial. */
+static bool take_place(struct serving *s, const struct msg_file *m)
 {
 	struct content *c = s->content;
 	struct identity self = hub_self(c->me->hub);
+	bool lan = m->lan;
 	unsigned most = addr_is_relayed(&self.addr) && !lan ? 0 : SERVED_MAX;
+	bool idle = most == 0 && hub_uplink_is_idle(c->me->hub, s->talk->fd);
+	unsigned ahead = 0;
 	struct blob *b;
 	bool taken;
 
+	s->taken.since_ms = clock_ms();
+	s->rtt_ms = sock_rtt_us(s->talk->fd) / 1000;
 	catalog_lock(c);
 	b = catalog_find(c, &s->ref);
-	if (!lan && (b == NULL || b->served[0] + b->served[s->throttled] == 0))
+	if (b != NULL)
+		ahead = b->served[0] + (s->throttled ? b->served[1] : 0);
+	if (!lan && ahead == 0 && !m->wait)
+		most = 2 * SERVED_MAX;
+	if (ahead == 1 && idle && !s->throttled && begin_trial_locked(s, b))
 		most = 2 * SERVED_MAX;
 	taken = c->served < most;
 	c->served += taken;
 	s->counted = taken && !lan && b != NULL;
+	if (s->counted && ahead == 0 && clock_ms() > b->taken_ms + RETURN_MS)
+		b->taken = s->taken;
 	if (s->counted)
 		b->served[s->throttled]++;
 	mutex_unlock(&c->mu);
@@ -218,7 +275,7 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 		return;
 	s.throttled = m->throttled;
 	s.packer.streams = m->stream;
-	s.busy = m->probe || !take_place(&s, m->lan);
+	s.busy = m->probe || !take_place(&s, m);
 	e = answer_file(&s, m);
 	while (e == ERR_OK) {
 		struct message next = { 0 };

@@ -138,6 +138,35 @@ def test_a_frozen_source_gives_way(net):
     file.arrives(host, 40)
 
 
+class StalledSource(Source):
+    """It answers the dial, but holds Get File until `mend`, as a daemon with a stalled disk."""
+    held = None
+
+    def answer(self, link, got):
+        if got.type == "Get File":
+            self.held = link, got
+        else:
+            super().answer(link, got)
+
+    def mend(self):
+        super().answer(*self.held)
+
+
+def test_a_stalled_source_holds_up_no_other_and_may_answer_late(net):
+    host, common, rare = single(net, liveness__timeout="1h"), File(), File()
+    stalled = StalledSource(net, host, common, rare).announce(common)
+    wait_until(lambda: stalled.held)
+    healthy = Source(net, host, common)
+    common.arrives(host)
+    stalled.announce(rare)
+    wait_until(lambda: stalled.held[1]["file"] == rare.ref)
+    first, healthy.asked = stalled.held, []
+    wait_until(lambda: rare.ref in healthy.asked, what="the search goes on")
+    assert stalled.held is first
+    stalled.mend()
+    rare.arrives(host)
+
+
 @pytest.mark.sanitize
 def test_a_stop_does_not_wait_for_a_transfer(net):
     host, file, _ = half_fetched(net, liveness__timeout="1h")
@@ -444,8 +473,36 @@ def test_a_relayed_writer(net):
             conn = stack.enter_context(client.Conn(writer.listen))
             return ask(conn, "Get File", file=file.ref, **flags)["state"]
 
+        assert state(wait=True) == "busy"
         assert [state(throttled=True), state(throttled=True)] == ["whole", "busy"]
         assert [state(), state(), state(lan=True)] == ["whole", "busy", "whole"]
+
+
+@pytest.mark.slow
+def test_a_relayed_writer_tries_a_second_taker_and_drops_it_if_it_is_no_faster(net):
+    net.set_key("A" * 43 + "=")
+    single(net, store__keep_files="none")
+    writer = ValueHost(net, name="writer", peer__relay="yes").up()
+    file = File(64 * PIECE).put(writer)
+
+    def take(conn, length):
+        send(conn, "Get Part", offset=0, length=length)
+
+    with contextlib.ExitStack() as stack:
+        def admitted():
+            conn = stack.enter_context(client.Conn(writer.listen))
+            if ask(conn, "Get File", file=file.ref)["state"] == "whole":
+                return conn
+            conn.close()
+            time.sleep(0.2)
+
+        take(admitted(), PIECE)
+        second = wait_until(admitted)
+        assert not admitted()
+        time.sleep(4)  # the trial
+        take(second, 2048)
+        with pytest.raises(client.Ended):
+            second.recv()
 
 
 @pytest.mark.parametrize("failing", ["tmp-", "files"], ids=["content", "folder"])

@@ -68,3 +68,25 @@ TEST(an_uplink_is_fast_from_64_kib_a_second)
 	uplink_speed_add(&l, 2500, 1);
 	assert_true(uplink_is_fast(&l, 2500) && !uplink_is_fast(&l, 5500));
 }
+
+TEST(a_distant_taker_is_measured_later)
+{
+	struct taken t = { 1000, 95000 };
+
+	assert_int_equal(taken_rate(t, 3999, 0), 0);
+	assert_int_equal(taken_rate(t, 4000, 0), 31666);
+	assert_int_equal(taken_rate(t, 10499, 650), 0);
+	assert_int_equal(taken_rate(t, 10500, 650), 10000);
+	assert_int_equal(taken_rate((struct taken){ 0 }, 3000, 0), 1);
+}
+
+TEST(a_taker_is_not_slow_if_it_is_nearly_done_or_files_rate_limits_it)
+{
+	struct taken t = { .bytes = 5000 };
+
+	assert_true(taken_is_slow(t, 1000, 15001, 0));
+	assert_false(taken_is_slow(t, 0, 15001, 0));
+	assert_false(taken_is_slow(t, 1000, 15000, 0));
+	assert_true(taken_is_slow(t, 1000, 15001, 2001));
+	assert_false(taken_is_slow(t, 1000, 15001, 2000));
+}

@@ -1,6 +1,7 @@
 /* Whom a download asks, and when (R29). */
 #include "core/transfer/search.h"
 
+#include "core/transfer/pieces.h"
 #include "test.h"
 
 static int64_t budget_ms;
@@ -148,6 +149,9 @@ TEST(the_cost_of_a_source)
 		{ COST_TOO_HIGH, writer, .s.hope_ms = 1, .f.relayed = true },
 		{ COST_TOO_HIGH, writer, .s = { .supply_ms = 1, .round_ms = 3000 } },
 		{ COST_RELAYED, writer, .s = { .supply_ms = 1, .round_ms = 3001 } },
+		{ COST_TOO_HIGH, writer, .s = { .hope_ms = 1, .supply_ms = 1 }, .f.now_ms = 3000 },
+		{ COST_RELAYED, writer, .s = { .hope_ms = 1, .supply_ms = 1 }, .f.now_ms = 3001 },
+		{ COST_TOO_HIGH, writer, .s = { .hope_ms = 1, .supply_ms = 1 }, .f = { 3001, .relayed = true } },
 		/* clang-format on */
 	};
 
@@ -167,6 +171,63 @@ TEST(a_dearer_source_waits_for_the_answer_of_a_cheaper_one)
 	assert_int_equal(next(&s, f), SEARCH_WAIT);
 	f.unanswered = 0;
 	assert_true(next(&s, f) == SEARCH_DIAL && s.dialed == COST_DIRECT);
+}
+
+TEST(a_silent_source_holds_up_no_other_but_keeps_its_place)
+{
+	struct search_facts f = { .silent = SOURCES_MAX };
+	struct search s = { .queued = 1, .dialed = COST_LAN };
+
+	assert_int_equal(next(&s, f), SEARCH_WAIT);
+	f.silent--;
+	assert_int_equal(next(&s, f), SEARCH_DIAL);
+}
+
+TEST(the_time_for_an_answer_grows_with_distance_and_failed_rounds)
+{
+	assert_int_equal(search_patience_ms(0, 0), 500);
+	assert_int_equal(search_patience_ms(0, 650), 1800);
+	assert_int_equal(search_patience_ms(1, 0), 1000);
+	assert_int_equal(search_patience_ms(99, 650), 3300);
+}
+
+TEST(the_rounds_beside_a_silent_source_count_as_one)
+{
+	struct search s = { .failures = 9, .due_ms = 40000 };
+
+	search_timed_out(&s, 2, 15000);
+	assert_true(s.failures == 3 && s.due_ms == 15400);
+	search_succeeded(&s);
+	search_timed_out(&s, 2, 15000);
+	assert_true(s.failures == 0 && s.due_ms == 0);
+}
+
+/* Returns how often a server asks a relayed writer in a minute, while another
+ * server gains bytes. That one has the whole file from whole_ms on. */
+static int offers(int64_t whole_ms)
+{
+	struct search s = { 0 };
+	int n = 0;
+
+	for (int64_t ms = 1000; ms < 61000; ms += 100) {
+		struct msg_file m = { .state = ms < whole_ms ? FILE_FETCHING
+							     : FILE_WHOLE,
+				      .held = (uint64_t)ms };
+
+		(void)search_note(&s, COST_DIRECT, &m, 0, ms);
+		search_add(&s, (struct candidate){ relayed(), .writer = true });
+		n += next(&s, (struct search_facts){ .now_ms = ms }) ==
+		     SEARCH_DIAL;
+		assert_int_equal(s.offered, n > 0);
+	}
+	return n;
+}
+
+TEST(a_server_offers_help_ever_later_until_another_has_the_file)
+{
+	assert_int_equal(offers(4000), 0);
+	assert_int_equal(offers(8000), 2);
+	assert_int_equal(offers(INT64_MAX), 5); /* after 3, 6, ... 48 s */
 }
 
 TEST(only_new_bytes_at_a_source_are_progress)

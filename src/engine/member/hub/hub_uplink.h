@@ -1,0 +1,11 @@
+/* What the links tell about this machine's uplink (R30). */
+#ifndef MEMBER_HUB_UPLINK_H
+#define MEMBER_HUB_UPLINK_H
+
+#include "engine/member/hub/hub.h"
+
+/* Tells whether a new connection is about as prompt as some link at its best.
+ */
+bool hub_uplink_is_idle(struct hub *h, int fd);
+
+#endif
