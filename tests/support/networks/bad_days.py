@@ -9,6 +9,7 @@ subclass of Day. Every cell also fails if a healthy link is dropped, or the line
 
 The columns long_round_trip_MS have no fault but the distance, so their cells also fail for any
 warning. Only they run the rows with @distant_row, which allow no more time than the defaults do.
+Only the column slow_machine runs the rows with @bulk_row, which send megabytes of messages.
 """
 
 import base64
@@ -23,6 +24,7 @@ import threading
 import time
 
 import bad_days_fleet
+import bulk
 import pytest
 import years
 from answering_router import AnsweringRouter
@@ -35,7 +37,7 @@ from old_messages import fill_stores
 from releases import VERSIONS, only
 
 ROWS, COLUMNS = {}, {}
-DISTANT_ROWS = set()
+ONLY_IN = {}  # the class of columns to which a row is limited
 STEP_SECONDS = 90 * SLOW
 LINKS = len(bad_days_fleet.NAMES) - 1
 
@@ -412,6 +414,19 @@ class Satellite(DistantShop, name="long_round_trip_650"):
     round_trip_ms = 650
 
 
+class SlowMachine(BehindRouter, name="slow_machine"):
+    """Edge is alive, but its line is far narrower than those of the others."""
+
+    slow = True
+
+    def spoil(self):
+        bulk.limit_line(self.edge, "4mbit")
+
+    def widen(self):
+        """Shortens the wait for edge, once the others have been checked."""
+        bulk.limit_line(self.edge, "1gbit")
+
+
 class Cloud(BehindRouter, name="cloud"):
     """All other machines are behind 1:1 NAT, so edge cannot dial their addresses."""
 
@@ -566,7 +581,12 @@ def row(function):
 
 
 def distant_row(function):
-    DISTANT_ROWS.add(function.__name__)
+    ONLY_IN[function.__name__] = DistantShop
+    return row(function)
+
+
+def bulk_row(function):
+    ONLY_IN[function.__name__] = SlowMachine
     return row(function)
 
 
@@ -852,11 +872,66 @@ def price_check(day):
     day.step(sell)
 
 
+def feed_edge_from_alpha(day):
+    """The first copy of a message decides which link carries the next ones. Alpha's must win."""
+    others = ", ".join(day.hosts.address(m.number) for m in day.machines[1:-1])
+    before = day.edge.status()["store_messages"]
+    day.hosts.drop(f"ip saddr {{ {others} }} ip daddr {day.hosts.address(day.edge.number)}")
+    day.alpha.command("--send", "builds the tree")
+    until = time.monotonic() + 2  # alpha's link may be relayed by one of the others
+    day.wait(lambda: day.edge.status().get("store_messages", 0) > before
+             or time.monotonic() > until, "edge has the message", 0.02)
+    day.hosts.heal()
+    day.alpha.prepare("--send", "follows the tree")
+    day.alpha.wait_clients(0)
+
+
+@bulk_row
+def burst(day):
+    """Nobody waits for edge, and edge loses nothing, in a burst below a third of the store.
+
+    Edge needs 16 s for half of it, which leaves a busy machine time for all. A much narrower line
+    would prove nothing, because nobody waits for a neighbor that crawls."""
+    bulk.configure(day.machines)
+    day.start()
+    feed_edge_from_alpha(day)
+    messages = bulk.Messages(day.machines, 16_000)
+    day.begin()
+    day.allow(messages.size, MESSAGE_COPIES)
+    messages.send(day.alpha)
+    messages.wait_whole(day.machines[:-1])
+    assert messages.received(day.edge) < messages.count / 2, "the others have waited for edge"
+    day.widen()
+    messages.wait_whole([day.edge])
+    messages.wait_sent()
+
+
+@bulk_row
+def long_stream(day):
+    """Delta and edge are shops, so servers forward the three stores from one to the other.
+    Only edge may have gaps."""
+    bulk.configure(day.machines, bulk.SMALL_STORE)
+    for shop in day.delta, day.edge:
+        shop.put_behind_router()
+    for machine in day.machines:
+        machine.up()
+    day.wait(lambda: all(m.status().get("neighbors") == LINKS for m in day.machines[:-2]),
+             "the servers are linked to both shops", 0.1)
+    day.delta.prepare("--send", "builds the tree", "--all")
+    messages = bulk.Messages(day.machines, bulk.THREE_STORES)
+    day.begin()
+    day.allow(messages.size, MESSAGE_COPIES)
+    messages.send(day.delta)
+    messages.wait_whole(day.machines[:-1])
+    messages.wait_sent()
+    day.widen()
+
+
 # --- running cells
 
 def all_cells():
     return [(task, condition) for task in ROWS for condition, column in COLUMNS.items()
-            if task not in DISTANT_ROWS or issubclass(column, DistantShop)]
+            if issubclass(column, ONLY_IN.get(task, Day))]
 
 
 def make_test(cells, **attributes):

@@ -127,9 +127,10 @@ class Machine(LocalHost):
             return False
 
     def lost_links(self):
-        """Returns the address and the cause for each link that ended without a Bye."""
+        """Returns the address and the cause for each link that ended without a Bye.
+        The log says `lost` for a gap, too."""
         log = self.process.synced_log() if self.process else ""
-        return re.findall(r"^\S+ -- +lost +(\S+:\d+) +(.*)", log, re.M)
+        return re.findall(r"^\S+ -- +lost +(\S+:\d+) +(?!\d+ message| )(.*)", log, re.M)
 
 
 @contextlib.contextmanager
