@@ -324,9 +324,13 @@ static bool on_news(struct step *s, struct origin *r, uint8_t slot,
 		if ((p.announced & link_bit(i)) != 0)
 			settled_note(r, i, v->first, v->last);
 	way.hear = likely_holders(s, r, v);
-	if (live) {
+	if (!recovery && tree_prune_jump(s, r, slot))
+		way.hear |= link_bit(r->parent);
+	else if (live)
 		way.hear |= tree_on_news(s, r, slot, v);
+	if (live && (recovery || slot == r->parent)) {
 		r->fetched = recovery;
+		r->fed_seq = v->last;
 		trail_on_news(s, r, slot, (p.announced & link_bit(slot)) != 0);
 	}
 	way.have = (link_set)(p.announced | link_bit(slot));

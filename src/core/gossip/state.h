@@ -76,6 +76,7 @@ struct trail {
 	} oldest;                       /* that the neighbor lacks */
 	uint64_t sent;                  /* of the last EV_SLOW */
 	uint64_t moved, fetched, credited; /* bytes of progress */
+	uint64_t bypassed; /* new bytes for which the link is not eager */
 	int64_t begun_ms, progress_ms;
 	struct trail_pace {
 		int64_t due_ms;     /* until then it has kept up the rate */
@@ -206,6 +207,7 @@ struct gossip {
 	struct feed links[LINK_SLOTS];
 	link_set behind;      /* get no messages until drained */
 	link_set trailing;    /* get messages from the store: see trail.c */
+	uint64_t catch_up_n;  /* messages to ask for at a time, if it trails */
 	bool overtaken;       /* this peer lacks half a store itself */
 	link_set lazy;        /* their lazy_until may be in the future */
 	uint64_t taken_since; /* see struct node_options */

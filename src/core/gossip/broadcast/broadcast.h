@@ -23,6 +23,9 @@ void tree_feed(struct step *s, struct origin *r, uint8_t slot);
  * expected to deliver a copy, and so need not be sent them. */
 link_set tree_on_news(struct step *s, struct origin *r, uint8_t slot,
 		      const struct slice *v);
+/* Prunes a link that sends a run unasked while the parent lets this peer trail,
+ * and returns true. Its newer messages would take the line from older ones. */
+bool tree_prune_jump(struct step *s, struct origin *r, uint8_t slot);
 /* Handles duplicates, of which `seq` is the last. */
 void tree_on_duplicate(struct step *s, struct origin *r, uint8_t slot,
 		       uint64_t seq, uint8_t flags);

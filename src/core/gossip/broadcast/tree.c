@@ -253,6 +253,16 @@ static void adopt(struct step *s, struct origin *r, uint8_t slot)
 	tree_feed(s, r, slot);
 }
 
+bool tree_prune_jump(struct step *s, struct origin *r, uint8_t slot)
+{
+	if (!r->trails || r->fetched || !grows(s->n) || slot >= LINK_SLOTS ||
+	    r->parent >= LINK_SLOTS || slot == r->parent ||
+	    s->now - r->fed_ms >= s->n->config->gossip.ask_max_ms)
+		return false;
+	prune(s, r, slot);
+	return true;
+}
+
 link_set tree_on_news(struct step *s, struct origin *r, uint8_t slot,
 		      const struct slice *v)
 {

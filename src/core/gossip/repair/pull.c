@@ -189,11 +189,14 @@ static void on_hopeless(struct step *s, struct want *t)
 
 /* --- asking ----------------------------------------------------------- */
 
+/* With the usual window, a distant peer that trails would fetch small messages
+ * more slowly than they are published. */
 static unsigned room_of(const struct step *s, uint8_t slot)
 {
 	unsigned asked = s->g->links[slot].asked;
+	unsigned window = (unsigned)MIN(MAX(s->g->catch_up_n, WINDOW), AHEAD);
 
-	return asked < WINDOW ? WINDOW - asked : 0;
+	return asked < window ? window - asked : 0;
 }
 
 /* Of these links the one that has least to do for us; LINK_NONE when each has
@@ -360,12 +363,11 @@ static bool comes_by_itself(struct step *s, struct want *t)
 	bool announced;
 
 	if (r == NULL || !t->graft || t->asked != LINK_NONE ||
-	    ranges_newest(&r->covered) >= t->first || r->parent >= LINK_SLOTS ||
+	    trail_position(r) >= t->first || r->parent >= LINK_SLOTS ||
 	    !s->n->links[r->parent].up)
 		return false;
 	announced = (t->announced & link_bit(r->parent)) != 0;
-	if (announced ? r->fetched
-		      : trail_own_lag(s, r) > s->g->store.bytes_max / 2)
+	if (announced ? r->fetched : trail_parent_is_slow(s, r))
 		return false;
 	until = r->fed_ms + (announced && r->trails ? limits(s->n)->ask_max_ms
 						    : pull_ask_after(s->n));
@@ -491,6 +493,8 @@ bool pull_announce(struct step *s, struct range *v,
 
 	if (v->last <= gone)
 		return true;
+	if (r != NULL && r->parent == a->link)
+		r->awaited_ms = s->now;
 	if (left.first <= gone)
 		left.first = gone + 1;
 	if (r != NULL &&

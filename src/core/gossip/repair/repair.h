@@ -113,11 +113,13 @@ void trail_update(struct step *s, uint8_t slot);
 void trail_end(struct step *s, uint8_t slot);
 /* See node_hold_ms. */
 int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards);
-/* Estimates how much of the store the run's newer, announced messages take. */
-uint64_t trail_own_lag(const struct step *s, const struct origin *r);
-/* Notes a live message from that link, which may have announced it before.
- * Then this peer trails, and stops feeding the others once, so that they look
- * for a faster parent. */
+/* Returns the seq after which the run's parent goes on sending. */
+uint64_t trail_position(const struct origin *r);
+/* Tells whether the parent is too far behind what others have announced. */
+bool trail_parent_is_slow(const struct step *s, const struct origin *r);
+/* Notes a live message from the parent, or a requested one. If the link has
+ * announced it before, this peer trails, and stops feeding the others once, so
+ * that they look for a faster parent. */
 void trail_on_news(struct step *s, struct origin *r, uint8_t slot,
 		   bool announced);
 

@@ -17,6 +17,8 @@
 #define CREDIT_WAITS 3    /* the most credit, and debt, in forward_wait */
 #define LEAST_MS 1000     /* that a link trails */
 #define FAR_PARTS 10      /* so much of the store is far behind */
+#define OVERDUE_MS 400    /* a parent may be so far behind other neighbors */
+#define CATCH_UP_BYTES 1048576 /* asked of one link at a time */
 
 /* The minimum rates, in bytes a millisecond. */
 static const uint64_t RATES[PACES] = {
@@ -173,15 +175,28 @@ static void charge(struct step *s, struct trail *t, uint64_t bytes)
 	}
 }
 
+/* Tells whether the neighbor gets the whole stream from this peer, unasked. */
+static bool is_only_source(const struct store *store, const struct trail *t)
+{
+	for (unsigned i = 0; i < t->n; i++)
+		if (t->v[i].fetches)
+			return false;
+	return t->bypassed <= store->bytes_max / FAR_PARTS;
+}
+
 /* A relayed member passes little on, and has the slowest lines. If forwarders
- * waited for it, one shop would set the pace of the whole network. */
+ * waited for it, one shop would set the pace of the whole network. If all the
+ * sources of a neighbor waited for it, they would fall behind together. */
 static enum trail_rate rate_for(const struct step *s, uint8_t slot,
 				bool forwards)
 {
-	return forwards && (addr_is_relayed(&s->n->self.addr) ||
-			    addr_is_relayed(&s->n->links[slot].info.id.addr))
-		       ? PACE_FAST
-		       : PACE_ANY;
+	if (!forwards)
+		return PACE_ANY;
+	if (addr_is_relayed(&s->n->self.addr) ||
+	    addr_is_relayed(&s->n->links[slot].info.id.addr) ||
+	    !is_only_source(&s->g->store, &s->g->links[slot].trail))
+		return PACE_FAST;
+	return PACE_ANY;
 }
 
 int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards)
@@ -270,13 +285,18 @@ link_set trail_defer(struct step *s, const struct origin *r,
 		if (!is_trailing(s, i))
 			continue;
 		charge(s, t, store_size(v));
-		if ((eager & link_bit(i)) == 0)
+		if (t->n == 0)
+			t->bypassed = 0;
+		if ((eager & link_bit(i)) == 0) {
+			t->bypassed += store_size(v);
 			continue;
+		}
 		l = find_lag(t, &r->id);
 		if (l == NULL)
 			l = add_lag(s, t, r, v->first);
-		if (l == NULL || v->first < l->next)
+		if (l == NULL)
 			continue;
+		/* Messages before l->next are only announced. */
 		deferred |= link_bit(i);
 		if (!l->fetches)
 			gossip_watch(s, i);
@@ -353,27 +373,58 @@ void trail_on_drained(struct step *s, uint8_t slot)
 
 /* --- when this peer is the one that trails ---------------------------- */
 
-uint64_t trail_own_lag(const struct step *s, const struct origin *r)
+uint64_t trail_position(const struct origin *r)
+{
+	return r->trails && !r->fetched ? r->fed_seq
+					: ranges_newest(&r->covered);
+}
+
+static uint64_t size_of_each(const struct stored *e)
+{
+	return store_size(&e->v) / slice_count(&e->v);
+}
+
+/* Estimates how much of the store the run's newer, announced messages take. */
+static uint64_t own_lag(const struct step *s, const struct origin *r)
 {
 	const struct store *store = &s->g->store;
-	const struct stored *e = r->held_newest;
-	uint64_t newest = ranges_newest(&r->covered);
+	uint64_t position = trail_position(r);
 
-	if (e == NULL || r->announced <= newest)
+	if (r->held_newest == NULL || r->announced <= position)
 		return 0;
-	return MIN(r->announced - newest, store->count_max) *
-	       larger(store_size(&e->v) / slice_count(&e->v),
+	return MIN(r->announced - position, store->count_max) *
+	       larger(size_of_each(r->held_newest),
 		      store->bytes_max / store->count_max);
+}
+
+bool trail_parent_is_slow(const struct step *s, const struct origin *r)
+{
+	uint64_t lag = own_lag(s, r), store_bytes = s->g->store.bytes_max;
+
+	if (lag > store_bytes / 2)
+		return true;
+	/* Nobody is ahead of the publisher: then this peer is the slow one. */
+	return !identity_equal(&s->n->links[r->parent].info.id, &r->id) &&
+	       s->now - r->awaited_ms > OVERDUE_MS &&
+	       lag > MIN(store_bytes / 16, s->n->config->gossip.outbox_max / 2);
 }
 
 void trail_on_news(struct step *s, struct origin *r, uint8_t slot,
 		   bool announced)
 {
-	uint64_t lag = trail_own_lag(s, r);
+	uint64_t lag = own_lag(s, r);
 	bool trails = lag > PUMP_BYTES && (r->trails || announced);
 
 	if (trails && !r->trails)
 		r->eager &= link_bit(slot);
 	r->trails = trails;
+	if (lag <= PUMP_BYTES || r->fed_seq >= r->awaited) {
+		r->awaited = r->announced;
+		r->awaited_ms = s->now;
+	}
 	s->g->overtaken = lag > s->g->store.bytes_max / 2;
+	s->g->catch_up_n =
+		trails && r->fetched
+			? CATCH_UP_BYTES / size_of_each(r->held_newest)
+			: 0;
 }

@@ -70,6 +70,11 @@ struct origin {
 	int64_t fed_ms;    /* when it brought one last */
 	bool fetched;      /* that one was requested */
 	bool trails;       /* the parent holds much of the run back for us */
+	uint64_t fed_seq;  /* the last one that it brought, or was requested */
+	/* A seq that the parent has yet to bring, and since when it is awaited.
+	 * An announcement by the parent restarts that time. */
+	uint64_t awaited;
+	int64_t awaited_ms;
 	/* Another link was faster with this one; LINK_NONE: none was. */
 	uint8_t rival;
 	uint64_t race_seq;
