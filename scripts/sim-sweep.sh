@@ -2,13 +2,14 @@
 # Runs many simulated networks, each with its own troubles, and stops at the
 # first one that loses something or breaks a rule of docs/rules.md.
 #
-# usage: scripts/sim-sweep.sh [--values | --machines | --full-stores] [--from N] [--go-on] [COUNT]
+# usage: scripts/sim-sweep.sh [--values | --machines | --full-stores | --slow] [--from N] [--go-on] [COUNT]
 #          COUNT scenarios (default 50), numbered from N (default: by the
 #          time); --go-on: do not stop at a breach; --values: scenarios of
 #          another series, in which daemons write values; --machines: of
 #          a third, in which known machines restart; --full-stores: the first
-#          series, with stores that are full of old messages
-#        scripts/sim-sweep.sh [--values | --machines] --fixed
+#          series, with stores that are full of old messages; --slow:
+#          bursts and long streams beside one slow machine
+#        scripts/sim-sweep.sh [--values | --machines | --slow] --fixed
 #          always the same few, for scripts/test.sh --full; under 40 s
 #
 # What happens in a scenario depends on nothing but its number. SIM names the
@@ -23,10 +24,11 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 FIXED_FROM=1 FIXED_COUNT=30
 FIXED_MACHINES=6 # scenarios of --machines that --values --fixed runs, too
 REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
+FIXED_SLOW=(87 99 172 202 262) # scenarios of --slow that --fixed runs, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
-	echo 'usage: scripts/sim-sweep.sh [--values | --machines | --full-stores] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
+	echo 'usage: scripts/sim-sweep.sh [--values | --machines | --full-stores | --slow] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
 	exit 2
 }
 
@@ -227,6 +229,42 @@ machine_scenario() {
 	options+=(--seed "$1")
 }
 
+# slow_scenario NUMBER: fills options; a burst of 0.3 stores if it is odd, else a
+# stream of three
+slow_scenario() {
+	local store=$((64 << 20)) tenths=3 data publishers each rate
+	chance_state=$(($1 * $1 * 2654435761 + 24680))
+	below 1000
+	options=(--warm 3)
+	draw --peers 4 8 12 16
+	draw --latency 0-0 1-5 10-100 5-150
+	pick 0 0.5 12 12 16
+	options+=(--slow "$REPLY")
+	pick neighbor far parent
+	options[-1]+=:$REPLY
+	draw --line 200 400 1000
+	below 3
+	[ "$REPLY" != 0 ] || options+=(--relayed)
+	pick 1 1 1 3
+	publishers=$REPLY
+	pick 100 1000 1000 16000 60000
+	data=$REPLY each=$((REPLY + 240))
+	if (($1 % 2 == 0)); then
+		pick 8 8 16
+		store=$((REPLY << 20)) tenths=30
+	fi
+	pick 5 10 20 # MB a second
+	rate=$REPLY
+	# At a distance, a store must last for seconds, as the default one does.
+	if ((tenths > 10 && ${options[5]#*-} > 5)); then
+		store=$((16 << 20)) rate=5
+	fi
+	options+=(--rate $((rate * 1000000 / each)) --data "$data"
+		--batch $((65536 / each)) --publishers "$publishers"
+		--messages $((store * tenths / 10 / each / publishers))
+		--set gossip.store_bytes="$store" --seed "$1")
+}
+
 # --- running them
 
 logs=$(mktemp -d)
@@ -281,6 +319,11 @@ choose_machines() {
 	shown=(start_writes start_known_s restart_writes half_lost_writes)
 }
 
+choose_slow() {
+	series=slow_scenario
+	shown=(stores healthy_ms usual_ms reported_lost redundancy)
+}
+
 from=$((EPOCHSECONDS % 1000000)) count=50 go_on='' fixed='' extra=() series=scenario
 shown=(reliability redundancy p99_ms lost reported_lost missing_unsaid
 	late_arrivals components)
@@ -294,6 +337,7 @@ while [ $# -gt 0 ]; do
 		;;
 	--full-stores) series=full_scenario ;;
 	--machines) choose_machines ;;
+	--slow) choose_slow ;;
 	--from)
 		[ $# -ge 2 ] || usage
 		need_number "$1" "$2" 999999
@@ -309,6 +353,9 @@ while [ $# -gt 0 ]; do
 	shift
 done
 [ $series = scenario ] || extra=()
+if [ -n "$fixed" ] && [ $series = slow_scenario ]; then
+	count=0 extra=("${FIXED_SLOW[@]}")
+fi
 [ -n "${SIM-}" ] || make -s sim
 sim=${SIM-build/sim}
 begin=$(now_ms)
@@ -317,5 +364,10 @@ if [ -n "$fixed" ] && [ $series = value_scenario ]; then
 	choose_machines
 	run_all $(seq $FIXED_MACHINES) || exit 1
 	count=$((count + FIXED_MACHINES))
+fi
+if [ -n "$fixed" ] && [ $series = scenario ]; then
+	choose_slow
+	run_all "${FIXED_SLOW[@]}" || exit 1
+	count=$((count + ${#FIXED_SLOW[@]}))
 fi
 echo "$((count + ${#extra[@]})) scenarios in $(seconds_since "$begin") s, all well"

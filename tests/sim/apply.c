@@ -204,6 +204,8 @@ static void deliver(struct sim *s, uint32_t peer, const struct slice *v,
 
 	for (uint32_t i = 0; i < slice_count(v); i++)
 		traffic_deliver(s, peer, number + i, about->hops);
+	if (s->lines.on)
+		slow_delivered(s, peer);
 }
 
 static void mix_effect(struct sim *s, uint32_t peer, const struct effect *e)
@@ -326,6 +328,8 @@ static void follow(struct sim *s, uint32_t peer, enum event_kind kind,
 		ev.link = i;
 		if ((set & s->peers.v[peer].links & 1u << i) == 0)
 			continue;
+		ev.bytes_wait = kind == EV_CHECKED && s->lines.on &&
+				lines_bytes_wait(s, peer, i);
 		s->traffic.full += kind == EV_FULL;
 		peers_step(s, peer, &ev, &(struct cause){ NOBODY, NOBODY, 0 });
 	}

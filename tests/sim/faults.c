@@ -53,7 +53,7 @@ bool faults_any(const struct sim *s)
 	return o->crash.share > 0 || o->churn.share > 0 || o->pause > 0 ||
 	       o->slow_output > 0 || o->partition_ms > 0 ||
 	       o->seed_split_ms > 0 || o->join_storm > 0 || o->seed_restart ||
-	       o->visitors > 0;
+	       o->visitors > 0 || o->slow;
 }
 
 static void plan(struct sim *s, int64_t at_ms, uint32_t what)

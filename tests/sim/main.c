@@ -83,7 +83,10 @@ static void warm(struct sim *s)
 static void stream(struct sim *s)
 {
 	faults_plan_stream(s);
-	traffic_stream(s);
+	if (s->options.slow)
+		slow_begin(s);
+	else
+		traffic_stream(s);
 	if (s->options.visitors > 0)
 		visitors_begin(s);
 	while (s->check.violations == 0 &&
@@ -92,6 +95,8 @@ static void stream(struct sim *s)
 		run_for(s, 1000);
 	if (sim_now(s) < s->faults.end_ms)
 		sim_run(s, s->faults.end_ms);
+	if (s->options.slow) /* what the slow line has held back arrives */
+		run_for(s, QUIET_MS);
 }
 
 /* With small stores old messages wander for ever: each new link may bring some
@@ -193,6 +198,23 @@ static void complain(struct sim *s, const struct account *a)
 			     a->peer, a->number);
 }
 
+/* Returns how long the stream takes if the slow machine is healthy. */
+static int64_t usual_ms(struct sim *slow, int argc, char **argv)
+{
+	struct sim *s = sim_new(argc, argv);
+	int64_t ms;
+
+	s->slow.spared = true;
+	join(s);
+	warm(s);
+	stream(s);
+	settle(s, SETTLE_MAX_MS);
+	ms = s->slow.took_ms;
+	slow->check.violations += s->check.violations;
+	sim_free(s);
+	return ms;
+}
+
 int main(int argc, char **argv)
 {
 	struct sim *s = sim_new(argc, argv);
@@ -205,12 +227,18 @@ int main(int argc, char **argv)
 	warm(s);
 	stream(s);
 	settle(s, SETTLE_MAX_MS);
+	if (s->options.slow && s->check.violations == 0) {
+		if (slow_forbids_waiting(s))
+			s->slow.usual_ms = usual_ms(s, argc, argv);
+		slow_check(s);
+	}
 	if (s->check.violations == 0)
 		check_quiet(s);
 	report_take(s, &r);
 	complain(s, &r.account);
 	consumers_check(s);
-	if (s->check.violations == 0 && s->config.gossip.tree)
+	if (s->check.violations == 0 && s->config.gossip.tree &&
+	    !s->options.slow)
 		probe(s, &r);
 	if (s->check.violations == 0 && s->options.writes > 0)
 		values_run(s);

@@ -164,6 +164,18 @@ void net_close(struct sim *s, uint32_t conn, unsigned side,
 
 /* --- sending ---------------------------------------------------------- */
 
+static uint32_t bytes_of(const struct sim *s, const struct item *it)
+{
+	const struct control *c = it->body;
+
+	if (it->kind == ITEM_MESSAGE) {
+		struct slice v = traffic_slice(s, it->number, it->count);
+
+		return slice_body_bytes(&v) + it->count * FRAME_ROOM;
+	}
+	return c != NULL ? c->bytes + FRAME_ROOM : 0;
+}
+
 /* Behind all that is on its way to that end. */
 static void send(struct sim *s, uint32_t conn, unsigned to, struct item *it,
 		 int64_t extra_ms)
@@ -176,6 +188,10 @@ static void send(struct sim *s, uint32_t conn, unsigned to, struct item *it,
 	it->peer = e->peer;
 	it->side = (uint8_t)to;
 	c->pending++;
+	if (s->lines.on) {
+		lines_put(s, it, bytes_of(s, it), at - sim_now(s));
+		return;
+	}
 	if (net_cut(s, c)) {
 		s->net.held = sim_grow(s->net.held, &s->net.held_cap,
 				       s->net.held_n + 1, sizeof *it);
@@ -194,7 +210,10 @@ static bool has_room(struct sim *s, uint32_t conn, unsigned to, uint32_t bytes)
 	struct conn *c = &s->net.v[conn];
 	struct side *e = &c->side[to];
 
-	if (net_blocked(s, c, to)) {
+	if (s->lines.on) {
+		if (!lines_have_room(s, conn, to, bytes))
+			return false;
+	} else if (net_blocked(s, c, to)) {
 		if (e->queued_bytes + bytes >
 		    s->config.gossip.outbox_max + KERNEL_BYTES)
 			return false;
@@ -212,7 +231,8 @@ bool net_behind(const struct sim *s, uint32_t conn, unsigned to)
 {
 	const struct conn *c = &s->net.v[conn];
 
-	return c->side[to].queued_bytes >
+	return !s->lines.on &&
+	       c->side[to].queued_bytes >
 		       s->config.gossip.outbox_max / 2 + KERNEL_BYTES &&
 	       net_blocked(s, c, to);
 }
@@ -282,23 +302,11 @@ void net_push(struct sim *s, int64_t at_ms, enum item_kind kind, uint32_t conn,
 
 /* --- having arrived --------------------------------------------------- */
 
-static uint32_t bytes_of(const struct sim *s, const struct item *it)
-{
-	const struct control *c = it->body;
-
-	if (it->kind == ITEM_MESSAGE) {
-		struct slice v = traffic_slice(s, it->number, it->count);
-
-		return slice_body_bytes(&v) + it->count * FRAME_ROOM;
-	}
-	return c != NULL ? c->bytes + FRAME_ROOM : 0;
-}
-
 void net_watch(struct sim *s, uint32_t conn, unsigned side)
 {
 	struct conn *c = &s->net.v[conn];
 
-	if (!c->side[side].watching ||
+	if (s->lines.on || !c->side[side].watching ||
 	    c->side[!side].queued_bytes > LITTLE_BYTES ||
 	    net_blocked(s, c, !side))
 		return;

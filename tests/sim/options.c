@@ -49,6 +49,15 @@ static const char help[] =
 	"  --partition S         two halves for so many seconds\n"
 	"  --join-storm N        so many more join within a second\n"
 	"  --seed-restart        all seeds forget everybody\n"
+	"a slow machine, instead:\n"
+	"  --slow MBITS[:WHERE]  its downlink; 0: it is frozen for 30 s. "
+	"WHERE\n"
+	"                        is neighbor (of the first publisher), far, "
+	"or\n"
+	"                        parent (of other peers)\n"
+	"  --line MBITS          the downlink of each other peer (400)\n"
+	"  --relayed             every other peer is; if possible the slow "
+	"one\n"
 	"while peers join:\n"
 	"  --seed-split S        the seeds are two sets that know different\n"
 	"                        peers, until S seconds later\n"
@@ -101,6 +110,9 @@ enum {
 	OPT_PARTITION,
 	OPT_JOIN_STORM,
 	OPT_SEED_RESTART,
+	OPT_SLOW,
+	OPT_LINE,
+	OPT_RELAYED,
 	OPT_SEED_SPLIT,
 	OPT_WRITES,
 	OPT_KEYS,
@@ -144,6 +156,9 @@ static const struct option table[] = {
 	{ "partition", required_argument, NULL, OPT_PARTITION },
 	{ "join-storm", required_argument, NULL, OPT_JOIN_STORM },
 	{ "seed-restart", no_argument, NULL, OPT_SEED_RESTART },
+	{ "slow", required_argument, NULL, OPT_SLOW },
+	{ "line", required_argument, NULL, OPT_LINE },
+	{ "relayed", no_argument, NULL, OPT_RELAYED },
 	{ "seed-split", required_argument, NULL, OPT_SEED_SPLIT },
 	{ "writes", required_argument, NULL, OPT_WRITES },
 	{ "keys", required_argument, NULL, OPT_KEYS },
@@ -355,6 +370,22 @@ static void read_load(struct options *o, int opt, const char *arg)
 	}
 }
 
+static void read_slow(struct options *o, const char *text)
+{
+	const char *rest;
+
+	o->slow = true;
+	o->slow_mbits = read_real("slow", text, 1e6, ":", &rest);
+	if (*rest == '\0' || strcmp(rest, ":neighbor") == 0)
+		o->slow_place = SLOW_NEIGHBOR;
+	else if (strcmp(rest, ":far") == 0)
+		o->slow_place = SLOW_FAR;
+	else if (strcmp(rest, ":parent") == 0)
+		o->slow_place = SLOW_PARENT;
+	else
+		refuse("the slow machine is neighbor, far or parent", text);
+}
+
 static void read_fault(struct options *o, int opt, const char *arg)
 {
 	switch (opt) {
@@ -379,6 +410,15 @@ static void read_fault(struct options *o, int opt, const char *arg)
 		break;
 	case OPT_SEED_RESTART:
 		o->seed_restart = true;
+		break;
+	case OPT_SLOW:
+		read_slow(o, arg);
+		break;
+	case OPT_LINE:
+		o->line_mbits = read_rate("line", arg);
+		break;
+	case OPT_RELAYED:
+		o->relayed = true;
 		break;
 	case OPT_SEED_SPLIT:
 		o->seed_split_ms = read_seconds("seed-split", arg);
@@ -473,6 +513,15 @@ static void check(struct options *o)
 		refuse("--machines takes two or more peers that stay, and no "
 		       "writes",
 		       o->command);
+	if (o->slow &&
+	    (o->publishers >= o->peers || o->messages == 0 || o->warm_ms == 0 ||
+	     o->machines || o->writes > 0 || o->crash.share > 0 ||
+	     o->churn.share > 0 || o->pause > 0 || o->slow_output > 0 ||
+	     o->partition_ms > 0 || o->join_storm > 0 || o->seed_restart ||
+	     o->visitors > 0 || o->full_stores))
+		refuse("--slow takes more peers than publishers, messages, a "
+		       "warm network, and no other fault",
+		       o->command);
 	if (o->publishers > o->peers)
 		o->publishers = o->peers;
 	if (o->hours > 0)
@@ -505,9 +554,11 @@ void options_read(struct options *o, struct config *c, int argc, char **argv)
 			       .latency_max_ms = 100,
 			       .keys = 20,
 			       .value_bytes = 100,
+			       .line_mbits = 400,
 			       .seed = 1,
 			       .warm_ms = 10000 };
 	o->command = command_line(argc, argv);
+	optind = 0; /* --slow reads them twice */
 	while ((opt = getopt_long(argc, argv, "", table, NULL)) != -1) {
 		if (opt >= OPT_MODE && opt <= OPT_STORE)
 			read_network(o, c, opt, optarg);

@@ -20,6 +20,9 @@ enum ending {
 	END_RESTART  /* as END_PROCESS, and back at once as another run */
 };
 
+/* Where the slow machine is, seen from the first publisher. */
+enum slow_place { SLOW_NEIGHBOR, SLOW_FAR, SLOW_PARENT };
+
 struct loss {
 	double share; /* 0: none */
 	enum ending how;
@@ -48,6 +51,10 @@ struct options {
 	uint32_t value_bytes, value_faults, import_keys;
 	double without_values, wrong_clocks;
 	bool machines; /* all peers are known machines, and restart */
+	bool slow;     /* one machine is, and lines have a rate */
+	enum slow_place slow_place;
+	double slow_mbits, line_mbits; /* slow_mbits 0: frozen */
+	bool relayed;                  /* every other peer is */
 	int64_t warm_ms;
 	bool full_stores; /* all peers fill them before the stream */
 	bool consumers, through_codec, full_checks, go_on, json;

@@ -42,6 +42,7 @@ enum item_kind {
 	ITEM_PUBLISH,
 	ITEM_VISIT, /* number: of a seat to look at; NOBODY: the next comes */
 	ITEM_FAULT,
+	ITEM_LINES, /* each ms, with --slow */
 	ITEM_KINDS
 };
 

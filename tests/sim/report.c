@@ -334,6 +334,16 @@ static void print_machines(const struct machines *all, struct pen *p)
 	}
 }
 
+static void print_slow(const struct slow *w, struct pen *p)
+{
+	put_real(p, "stores", w->stores, 2);
+	put_count(p, "slow_peer", w->peer);
+	put_count(p, "slow_fed_directly", w->fed_directly);
+	put_count(p, "slow_children", w->children);
+	put_ms(p, "healthy_ms", w->took_ms);
+	put_ms(p, "usual_ms", w->usual_ms);
+}
+
 void report_print(const struct sim *s, const struct report *r)
 {
 	struct pen p = { .json = s->options.json };
@@ -346,6 +356,8 @@ void report_print(const struct sim *s, const struct report *r)
 		print_values(&s->replicas, &p);
 	if (s->options.machines)
 		print_machines(&s->machines, &p);
+	if (s->options.slow)
+		print_slow(&s->slow, &p);
 	if (p.json)
 		printf("}\n");
 }

@@ -44,6 +44,8 @@ void *sim_grow(void *v, size_t *cap, size_t n, size_t bytes)
 
 static void start(struct sim *s, uint32_t place)
 {
+	if (s->options.relayed)
+		s->peers.reach = s->peers.n % 2 ? REACH_RELAYED : REACH_DIRECT;
 	peers_start(s, place != NOBODY ? place : peers_new_place(s));
 }
 
@@ -67,6 +69,9 @@ static void arrive(struct sim *s, const struct item *it)
 		break;
 	case ITEM_FAULT:
 		faults_arrive(s, it);
+		break;
+	case ITEM_LINES:
+		slow_tick(s);
 		break;
 	default:
 		peers_arrive(s, it);
@@ -144,6 +149,8 @@ void sim_free(struct sim *s)
 {
 	drop_items(s);
 	queue_free(&s->queue);
+	lines_free(s);
+	free(s->slow.senders);
 	net_free(s);
 	peers_free(s);
 	visitors_free(s);

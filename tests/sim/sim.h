@@ -10,12 +10,14 @@
 #include "sim/check.h"
 #include "sim/consumer.h"
 #include "sim/faults.h"
+#include "sim/lines.h"
 #include "sim/machines.h"
 #include "sim/net.h"
 #include "sim/options.h"
 #include "sim/peers.h"
 #include "sim/queue.h"
 #include "sim/seedside.h"
+#include "sim/slow.h"
 #include "sim/traffic.h"
 #include "sim/values.h"
 #include "sim/visitors.h"
@@ -37,6 +39,9 @@ struct sim {
 	struct replicas replicas;
 	struct machines machines;
 	struct faults faults;
+	struct lines lines;
+	struct flow flow;
+	struct slow slow;
 	struct check check;
 	struct effects effects;
 	uint64_t hash; /* of all effects so far */

@@ -1,0 +1,194 @@
+#include "sim/slow.h"
+
+#include "core/node_parts.h"
+#include "sim/sim.h"
+
+#include <sys/param.h>
+
+#define BYTES_PER_MS 125 /* of 1 Mbit/s */
+#define FROZEN_MS 30000
+#define LASTS_MS 20000 /* after the stream; then the slow line recovers */
+#define WHOLE_MBITS                                               \
+	16 /* a publisher's neighbor gets everything from here on \
+	    */
+/* Healthy machines may take this long to notice the slow one, and so many
+ * one-way trips to get around it. */
+#define NOTICE_MS 1500
+#define DETOUR_TRIPS 10
+
+uint64_t slow_rate(const struct sim *s, uint32_t peer)
+{
+	const struct options *o = &s->options;
+	bool slow = peer == s->slow.peer && !s->slow.spared &&
+		    o->slow_mbits > 0 &&
+		    (s->traffic.left > 0 || sim_now(s) < s->faults.end_ms);
+
+	return (uint64_t)((slow ? o->slow_mbits : o->line_mbits) *
+			  BYTES_PER_MS) +
+	       1;
+}
+
+/* --- which machine ----------------------------------------------------- */
+
+static uint32_t neighbor_at(const struct sim *s, uint32_t peer, uint8_t slot)
+{
+	const struct peer *p = &s->peers.v[peer];
+
+	if ((p->links & link_bit(slot)) == 0)
+		return NOBODY;
+	return s->net.v[p->conn[slot]]
+		.side[!net_side(s, p->conn[slot], peer, slot)]
+		.peer;
+}
+
+/* Returns the peer's parent in the first publisher's tree, or NOBODY. */
+static uint32_t parent_of(const struct sim *s, uint32_t peer)
+{
+	struct identity run =
+		peers_identity(&s->peers.v[s->traffic.publishers[0]]);
+	const struct origin *r =
+		origins_find(&s->peers.v[peer].node->g.origins, &run);
+
+	return r != NULL ? neighbor_at(s, peer, r->parent) : NOBODY;
+}
+
+static uint32_t count_children(const struct sim *s, uint32_t peer)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < s->peers.n; i++)
+		n += parent_of(s, i) == peer;
+	return n;
+}
+
+/* Returns how well the peer suits the options. A small network may have none
+ * that suits them fully. */
+static uint32_t suitability(const struct sim *s, uint32_t peer)
+{
+	uint32_t publisher = s->traffic.publishers[0], n = s->peers.n;
+	uint32_t score = s->peers.v[peer].reach == REACH_RELAYED ? 2 : 1;
+	bool linked = false;
+
+	for (uint32_t i = 0; i < s->traffic.roles; i++)
+		if (s->traffic.publishers[i] == peer)
+			return 0;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		linked |= neighbor_at(s, peer, i) == publisher;
+	if (s->options.slow_place == SLOW_NEIGHBOR)
+		return score + 2u * (parent_of(s, peer) == publisher);
+	if (s->options.slow_place == SLOW_FAR)
+		return score + 2u * !linked;
+	return count_children(s, peer) > 0 ? score * n + count_children(s, peer)
+					   : score;
+}
+
+/* --- the stream -------------------------------------------------------- */
+
+static void plan_tick(struct sim *s)
+{
+	queue_push(&s->queue, sim_now(s) + 1,
+		   &(struct item){ .kind = ITEM_LINES });
+}
+
+void slow_begin(struct sim *s)
+{
+	const struct config_gossip *c = &s->config.gossip;
+	struct slow *w = &s->slow;
+	struct slice first = traffic_slice(s, 0, 1);
+
+	for (uint32_t i = 0; i < s->peers.n; i++)
+		if (suitability(s, i) > suitability(s, w->peer))
+			w->peer = i;
+	w->fed_directly = parent_of(s, w->peer) == s->traffic.publishers[0];
+	w->children = count_children(s, w->peer);
+	w->senders = sim_alloc(s->traffic.roles, sizeof *w->senders);
+	w->begun_ms = sim_now(s);
+	w->usual_ms = -1;
+	w->stores = (double)s->traffic.left *
+		    MAX((double)store_size(&first) / (double)c->store_bytes,
+			1 / (double)c->store_messages);
+	if (s->options.slow_mbits <= 0 && !w->spared) {
+		s->faults.end_ms = sim_now(s) + FROZEN_MS;
+		peers_pause(s, w->peer, s->faults.end_ms);
+	}
+	lines_begin(s);
+	plan_tick(s);
+}
+
+/* A publisher that has waited does not make up for the time. */
+static void publish(struct sim *s, uint32_t role)
+{
+	struct traffic *t = &s->traffic;
+	struct sender *p = &s->slow.senders[role];
+	double now_ms = (double)sim_now(s);
+
+	while (t->left > 0 && !flow_waits(s, &p->waiter) &&
+	       p->next_ms < now_ms + 1) {
+		uint32_t count = traffic_batch_size(s, t->left);
+
+		t->left -= count;
+		s->faults.end_ms = MAX(s->faults.end_ms, sim_now(s) + LASTS_MS);
+		p->next_ms = MAX(p->next_ms, now_ms) +
+			     1000.0 * count * t->roles / s->options.rate;
+		flow_begin(s);
+		traffic_publish(s, t->publishers[role], count);
+		flow_end(s, &p->waiter, t->publishers[role], LINK_NONE);
+	}
+}
+
+void slow_tick(struct sim *s)
+{
+	lines_tick(s);
+	for (uint32_t i = 0; i < s->traffic.roles; i++)
+		publish(s, i);
+	plan_tick(s);
+}
+
+void slow_delivered(struct sim *s, uint32_t peer)
+{
+	s->flow.delivered = true;
+	if (peer != s->slow.peer)
+		s->slow.took_ms = sim_now(s) - s->slow.begun_ms;
+}
+
+/* --- the verdict ------------------------------------------------------- */
+
+/* Counts the messages that the peer lacks, or has reported as lost. */
+static uint32_t count_lost(const struct sim *s, uint32_t peer)
+{
+	const struct peer *p = &s->peers.v[peer];
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < s->traffic.n; i++)
+		n += !traffic_has(p->got, i) ||
+		     (p->waived != NULL && traffic_has(p->waived, i));
+	return n;
+}
+
+bool slow_forbids_waiting(const struct sim *s)
+{
+	return s->slow.stores < 1.0 / 3;
+}
+
+void slow_check(struct sim *s)
+{
+	const struct options *o = &s->options;
+	const struct slow *w = &s->slow;
+	bool whole = w->fed_directly && o->publishers == 1 &&
+		     o->slow_mbits >= WHOLE_MBITS;
+
+	for (uint32_t i = 0; i < s->peers.n; i++)
+		if ((i != w->peer || whole) && count_lost(s, i) > 0)
+			check_failed(s, "slow machine",
+				     "%s peer %u loses %u messages",
+				     i != w->peer ? "healthy" : "slow", i,
+				     count_lost(s, i));
+	if (slow_forbids_waiting(s) &&
+	    w->took_ms >
+		    w->usual_ms + NOTICE_MS + DETOUR_TRIPS * o->latency_max_ms)
+		check_failed(s, "slow machine",
+			     "healthy peers take %lld ms beside peer %u, and "
+			     "%lld ms if it is healthy",
+			     (long long)w->took_ms, w->peer,
+			     (long long)w->usual_ms);
+}
