@@ -74,7 +74,7 @@ static struct lag *add_lag(struct step *s, struct trail *t,
 	int64_t due_ms = s->now + s->n->config->gossip.forward_wait_ms;
 	const struct stored *e = store_find(r, seq);
 
-	if (t->n == t->cap &&
+	if ((t->v == NULL || t->n == t->cap) &&
 	    (t->cap == LAGS_MAX ||
 	     !ARRAY_RESIZE(t->v, t->cap, t->cap > 0 ? 2 * t->cap : 4)))
 		return NULL;
