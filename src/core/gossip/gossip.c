@@ -331,7 +331,7 @@ static bool on_news(struct step *s, struct origin *r, uint8_t slot,
 	if (live && (recovery || slot == r->parent)) {
 		r->fetched = recovery;
 		r->fed_seq = v->last;
-		trail_on_news(s, r, slot, (p.announced & link_bit(slot)) != 0);
+		behind_on_news(s, r, slot, (p.announced & link_bit(slot)) != 0);
 	}
 	way.have = (link_set)(p.announced | link_bit(slot));
 	sent = spread(s, r, v, &way);

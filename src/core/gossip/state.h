@@ -77,7 +77,7 @@ struct trail {
 	uint64_t sent;                  /* of the last EV_SLOW */
 	uint64_t moved, fetched, credited; /* bytes of progress */
 	uint64_t bypassed; /* new bytes for which the link is not eager */
-	int64_t begun_ms, progress_ms;
+	int64_t begun_ms, progress_ms, credited_ms;
 	struct trail_pace {
 		int64_t due_ms;     /* until then it has kept up the rate */
 		int64_t release_us; /* until then the stream waits for it */
@@ -226,6 +226,7 @@ struct gossip {
 	unsigned fresh_n, fresh_cap;
 	unsigned fresh_messages; /* total count in `fresh` */
 	uint64_t fresh_bytes;    /* total size in `fresh` */
+	bool reports;            /* some are of a run that this peer trails */
 	int64_t flush_ms;        /* when they are announced; NEVER_MS */
 	link_set backlogged;     /* links whose `backlog` is not empty */
 	bool choked;             /* the consumer's queue is full */

@@ -6,9 +6,6 @@ import pytest
 from net import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
-# A pause of the test's machine makes the till look frozen, and nobody waits for a frozen one.
-# A publisher that does not wait spoils every attempt.
-ATTEMPTS = 4
 
 
 def test_a_stream_of_three_stores_reaches_a_slow_neighbor_whole(net):
@@ -23,17 +20,7 @@ def test_a_stream_of_three_stores_reaches_a_slow_neighbor_whole(net):
             machine.up()
         wait_until(lambda: server.status().get("neighbors") == 2, what="both tills are linked")
         bulk.limit_line(slow, "24mbit")
-        for attempt in range(1, ATTEMPTS + 1):
-            messages = bulk.Messages(machines, bulk.THREE_STORES, f"stream{attempt}")
-            messages.send(server)
-            try:
-                messages.wait_whole([slow])
-                break
-            except AssertionError:
-                if attempt == ATTEMPTS:
-                    raise
-                messages.wait_sent()
-                server.prepare("send", "the tills have caught up")
-                messages.stop()
-        messages.wait_whole([server, healthy])
+        messages = bulk.Messages(machines, bulk.THREE_STORES, "stream")
+        messages.send(server)
+        messages.wait_whole(machines)
         messages.wait_sent()

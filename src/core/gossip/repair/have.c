@@ -79,7 +79,8 @@ void have_add(struct step *s, struct origin *r, const struct slice *v,
 {
 	struct gossip *g = s->g;
 
-	if (to == 0 && !settled_matters(s))
+	g->reports |= r->trails;
+	if (to == 0 && !g->reports && !settled_matters(s))
 		return;
 	if (!extend(g, r, v, to)) {
 		if (!make_room(g))
@@ -93,7 +94,7 @@ void have_add(struct step *s, struct origin *r, const struct slice *v,
 	}
 	g->fresh_messages += (unsigned)slice_count(v);
 	g->fresh_bytes += slice_body_bytes(v);
-	if (to != 0 && g->flush_ms == NEVER_MS)
+	if ((to != 0 || g->reports) && g->flush_ms == NEVER_MS)
 		g->flush_ms = s->now + flush_after(s);
 	if (g->fresh_messages >= FRESH_MESSAGES ||
 	    g->fresh_bytes >= FRESH_BYTES || g->fresh_n == FRESH_MAX)
@@ -253,6 +254,7 @@ static void forget_fresh(struct gossip *g)
 {
 	g->fresh_n = g->fresh_messages = 0;
 	g->fresh_bytes = 0;
+	g->reports = false;
 	g->flush_ms = NEVER_MS;
 }
 
@@ -287,11 +289,12 @@ static void tell_each(struct step *s, link_set to)
 }
 
 /* Who is behind is told of everything later, and till then keeps us from
- * settling anything. */
+ * settling anything. While this peer trails, neighbors wait for its progress. */
 static bool concerns_all(const struct step *s)
 {
-	return s->g->behind == 0 && (s->g->fresh_messages >= MUCH_MESSAGES ||
-				     s->g->fresh_bytes >= MUCH_BYTES);
+	return s->g->reports ||
+	       (s->g->behind == 0 && (s->g->fresh_messages >= MUCH_MESSAGES ||
+				      s->g->fresh_bytes >= MUCH_BYTES));
 }
 
 /* Neighbors that told each other whenever there is something new would each say

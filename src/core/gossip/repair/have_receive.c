@@ -49,24 +49,25 @@ static void note_heard(struct origin *r, uint8_t slot)
 
 void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 {
-	struct announcement a = { .link = slot,
-				  .graft = !m->all,
-				  .due_ms = s->now };
+	struct announcement a = { .link = slot, .graft = !m->all };
 	bool history = is_history(s, slot, m), bad = false, refused = false;
 	unsigned looks = LOOKS;
 
-	if (!m->all)
-		a.due_ms += pull_ask_after(s->n);
 	for (size_t i = 0; i < m->ranges.n; i++) {
 		const struct range *v = &m->ranges.v[i];
 		struct origin *r = origins_find(&s->g->origins, &v->run);
 		struct range left = *v;
 
+		/* While this peer fetches a backlog, nothing comes by itself. */
+		a.due_ms = s->now;
+		if (!m->all && (r == NULL || !r->fetched || !r->trails))
+			a.due_ms += pull_ask_after(s->n);
 		if (r != NULL) {
 			r->announced = larger(r->announced, v->last);
 			note_heard(r, slot);
 			have_known(s, r, v->first, v->last, slot);
 			settled_note(r, slot, v->first, v->last);
+			trail_on_have(s, slot, r, v->last);
 		}
 		if (identity_equal(&v->run, own_run(s->n)))
 			bad |= v->last > s->n->stats.published;

@@ -351,26 +351,19 @@ static int64_t pause_of_round(const struct want *t)
 
 /* Links keep the order: what its feeder has not brought yet of a run, it will
  * bring next. Announcements may be far ahead of a busy link, and whoever asks
- * then is sent everything twice.
- *
- * A parent that has announced the messages either lets this peer trail, and
- * gets more time, or waits for a request. Any other parent is slow itself, and
- * is left before the store overtakes this peer. */
+ * then is sent everything twice. */
 static bool comes_by_itself(struct step *s, struct want *t)
 {
 	const struct origin *r = origins_find(&s->g->origins, &t->run->id);
 	int64_t until;
-	bool announced;
 
 	if (r == NULL || !t->graft || t->asked != LINK_NONE ||
-	    trail_position(r) >= t->first || r->parent >= LINK_SLOTS ||
+	    behind_position(r) >= t->first || r->parent >= LINK_SLOTS ||
 	    !s->n->links[r->parent].up)
 		return false;
-	announced = (t->announced & link_bit(r->parent)) != 0;
-	if (announced ? r->fetched : trail_parent_is_slow(s, r))
-		return false;
-	until = r->fed_ms + (announced && r->trails ? limits(s->n)->ask_max_ms
-						    : pull_ask_after(s->n));
+	until = r->fed_ms +
+		behind_patience_ms(s, r,
+				   (t->announced & link_bit(r->parent)) != 0);
 	if (until <= s->now)
 		return false;
 	wants_set_due(&s->g->wants, t, until);

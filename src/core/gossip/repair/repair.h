@@ -107,21 +107,32 @@ link_set trail_defer(struct step *s, const struct origin *r,
 /* Notes a requested range. Returns true if it needs no answer, because it is on
  * its way. A request for recent messages far back lets the link trail. */
 bool trail_on_request(struct step *s, uint8_t slot, const struct range *v);
+/* Notes that the neighbor has announced the run up to `last`. If that is far
+ * back, the link trails although it has another parent. */
+void trail_on_have(struct step *s, uint8_t slot, const struct origin *r,
+		   uint64_t last);
 void trail_on_drained(struct step *s, uint8_t slot);
 /* Call it after the neighbor has announced, requested or pruned something. */
 void trail_update(struct step *s, uint8_t slot);
 void trail_end(struct step *s, uint8_t slot);
 /* See node_hold_ms. */
 int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards);
+/* Tells whether the store is large enough for any link to trail. */
+bool trail_is_possible(const struct step *s);
+
+/* --- behind.c: when this peer is the one that lags ------------------------ */
+
 /* Returns the seq after which the run's parent goes on sending. */
-uint64_t trail_position(const struct origin *r);
-/* Tells whether the parent is too far behind what others have announced. */
-bool trail_parent_is_slow(const struct step *s, const struct origin *r);
+uint64_t behind_position(const struct origin *r);
+/* Returns how long the run's parent may be silent before the next messages are
+ * requested. `announced`: the parent has announced them. */
+int64_t behind_patience_ms(const struct step *s, const struct origin *r,
+			   bool announced);
 /* Notes a live message from the parent, or a requested one. If the link has
  * announced it before, this peer trails, and stops feeding the others once, so
  * that they look for a faster parent. */
-void trail_on_news(struct step *s, struct origin *r, uint8_t slot,
-		   bool announced);
+void behind_on_news(struct step *s, struct origin *r, uint8_t slot,
+		    bool announced);
 
 /* --- find.c: looking up a message by its id, for the user ----------------- */
 

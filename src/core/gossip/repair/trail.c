@@ -16,14 +16,28 @@
 #define PUMP_BYTES 262144 /* sent each time that the link has drained */
 #define CREDIT_WAITS 3    /* the most credit, and debt, in forward_wait */
 #define LEAST_MS 1000     /* that a link trails */
+#define STOPPED_MS 500    /* see add_credit */
 #define FAR_PARTS 10      /* so much of the store is far behind */
-#define OVERDUE_MS 400    /* a parent may be so far behind other neighbors */
-#define CATCH_UP_BYTES 1048576 /* asked of one link at a time */
+#define STORE_MIN_BYTES (UINT64_C(4) << 20)
+#define STORE_MIN_MESSAGES 16384
 
 /* The minimum rates, in bytes a millisecond. */
 static const uint64_t RATES[PACES] = {
 	[PACE_ANY] = 192, [PACE_FAST] = FAST_BYTES_PER_MS
 };
+
+/* An older neighbor announces its progress only after each MiB or 4,096
+ * messages. The lead in a smaller store would be used up before that. */
+bool trail_is_possible(const struct step *s)
+{
+	return s->g->store.bytes_max >= STORE_MIN_BYTES &&
+	       s->g->store.count_max >= STORE_MIN_MESSAGES;
+}
+
+static bool may_trail(const struct step *s, uint8_t slot)
+{
+	return trail_is_possible(s) && (s->g->behind & link_bit(slot)) == 0;
+}
 
 static bool is_trailing(const struct step *s, uint8_t slot)
 {
@@ -83,7 +97,7 @@ static struct lag *add_lag(struct step *s, struct trail *t,
 	for (unsigned i = 0; i < PACES && t->n == 0; i++)
 		t->paces[i].due_ms = MAX(t->paces[i].due_ms, due_ms);
 	if (t->n == 0)
-		t->progress_ms = s->now;
+		t->progress_ms = t->credited_ms = s->now;
 	t->v[t->n] = (struct lag){ .run = r->id, .first = seq, .next = seq };
 	return &t->v[t->n++];
 }
@@ -140,18 +154,23 @@ static const struct stored *update_lag(struct step *s, uint8_t slot,
 /* --- how long it is waited for ---------------------------------------- */
 
 /* Turns progress into time. The bytes that the link has moved and those that
- * the neighbor has fetched from anywhere overlap, so the larger sum counts. */
+ * the neighbor has fetched from anywhere overlap, so the larger sum counts.
+ * A long time between two calls does not count, and neither does its progress:
+ * this peer may have been stopped. */
 static void add_credit(struct step *s, struct trail *t)
 {
 	int64_t most_ms = CREDIT_WAITS * s->n->config->gossip.forward_wait_ms;
 	uint64_t bytes = larger(t->moved, t->fetched) - t->credited;
+	int64_t since_ms = s->now - t->credited_ms;
 
 	t->credited += bytes;
+	t->credited_ms = s->now;
 	if (bytes > 0)
 		t->progress_ms = s->now;
 	for (unsigned i = 0; i < PACES; i++) {
-		int64_t due_ms =
-			t->paces[i].due_ms + (int64_t)(bytes / RATES[i]);
+		int64_t earned_ms =
+			since_ms > STOPPED_MS ? since_ms : (int64_t)(bytes / RATES[i]);
+		int64_t due_ms = t->paces[i].due_ms + earned_ms;
 
 		t->paces[i].due_ms =
 			MAX(MIN(due_ms, s->now + most_ms), s->now - most_ms);
@@ -264,7 +283,7 @@ void trail_on_slow(struct step *s, uint8_t slot, uint64_t sent)
 {
 	struct trail *t = &s->g->links[slot].trail;
 
-	if ((s->g->behind & link_bit(slot)) != 0)
+	if (!may_trail(s, slot))
 		return;
 	begin(s, slot);
 	if (t->sent != 0)
@@ -304,31 +323,48 @@ link_set trail_defer(struct step *s, const struct origin *r,
 	return deferred;
 }
 
+/* Lets the link trail if its neighbor lacks a recent message far back. */
+static void note_lack(struct step *s, uint8_t slot, const struct origin *r,
+		      uint64_t seq)
+{
+	struct trail *t = &s->g->links[slot].trail;
+	const struct stored *e = store_find(r, seq);
+	struct lag *l;
+
+	if (e == NULL ||
+	    s->now - e->came.at_ms > s->n->config->gossip.slow_ms ||
+	    !is_far(&s->g->store, e, FAR_PARTS) || !may_trail(s, slot))
+		return;
+	begin(s, slot);
+	l = find_lag(t, &r->id);
+	if (l == NULL)
+		l = add_lag(s, t, r, seq);
+	if (l != NULL && !l->fetches)
+		*l = (struct lag){ r->id, seq, seq, .fetches = true };
+}
+
 bool trail_on_request(struct step *s, uint8_t slot, const struct range *v)
 {
 	struct trail *t = &s->g->links[slot].trail;
 	const struct origin *r = origins_find(&s->g->origins, &v->run);
-	const struct stored *e = r != NULL ? store_find(r, v->first) : NULL;
 	struct lag *l = find_lag(t, &v->run);
 
-	if (e == NULL)
+	if (r == NULL || store_find(r, v->first) == NULL)
 		return false;
-	if (l != NULL && l->fetches) {
+	if (l != NULL && l->fetches)
 		advance(t, l, r, v->first);
-		return false;
-	}
-	if (l != NULL && v->first >= l->first)
+	else if (l != NULL && v->first >= l->first)
 		return true;
-	if (s->now - e->came.at_ms > s->n->config->gossip.slow_ms ||
-	    !is_far(&s->g->store, e, FAR_PARTS) ||
-	    (s->g->behind & link_bit(slot)) != 0)
-		return false;
-	begin(s, slot);
-	if (l == NULL)
-		l = add_lag(s, t, r, v->first);
-	if (l != NULL)
-		*l = (struct lag){ r->id, v->first, v->first, .fetches = true };
+	else
+		note_lack(s, slot, r, v->first);
 	return false;
+}
+
+void trail_on_have(struct step *s, uint8_t slot, const struct origin *r,
+		   uint64_t last)
+{
+	if ((r->eager & link_bit(slot)) == 0)
+		note_lack(s, slot, r, larger(last, r->neighbor_has[slot]) + 1);
 }
 
 /* Sends what the budget allows, as live messages. */
@@ -369,62 +405,4 @@ void trail_on_drained(struct step *s, uint8_t slot)
 	if (left.bytes < PUMP_BYTES)
 		gossip_watch(s, slot);
 	trail_update(s, slot);
-}
-
-/* --- when this peer is the one that trails ---------------------------- */
-
-uint64_t trail_position(const struct origin *r)
-{
-	return r->trails && !r->fetched ? r->fed_seq
-					: ranges_newest(&r->covered);
-}
-
-static uint64_t size_of_each(const struct stored *e)
-{
-	return store_size(&e->v) / slice_count(&e->v);
-}
-
-/* Estimates how much of the store the run's newer, announced messages take. */
-static uint64_t own_lag(const struct step *s, const struct origin *r)
-{
-	const struct store *store = &s->g->store;
-	uint64_t position = trail_position(r);
-
-	if (r->held_newest == NULL || r->announced <= position)
-		return 0;
-	return MIN(r->announced - position, store->count_max) *
-	       larger(size_of_each(r->held_newest),
-		      store->bytes_max / store->count_max);
-}
-
-bool trail_parent_is_slow(const struct step *s, const struct origin *r)
-{
-	uint64_t lag = own_lag(s, r), store_bytes = s->g->store.bytes_max;
-
-	if (lag > store_bytes / 2)
-		return true;
-	/* Nobody is ahead of the publisher: then this peer is the slow one. */
-	return !identity_equal(&s->n->links[r->parent].info.id, &r->id) &&
-	       s->now - r->awaited_ms > OVERDUE_MS &&
-	       lag > MIN(store_bytes / 16, s->n->config->gossip.outbox_max / 2);
-}
-
-void trail_on_news(struct step *s, struct origin *r, uint8_t slot,
-		   bool announced)
-{
-	uint64_t lag = own_lag(s, r);
-	bool trails = lag > PUMP_BYTES && (r->trails || announced);
-
-	if (trails && !r->trails)
-		r->eager &= link_bit(slot);
-	r->trails = trails;
-	if (lag <= PUMP_BYTES || r->fed_seq >= r->awaited) {
-		r->awaited = r->announced;
-		r->awaited_ms = s->now;
-	}
-	s->g->overtaken = lag > s->g->store.bytes_max / 2;
-	s->g->catch_up_n =
-		trails && r->fetched
-			? CATCH_UP_BYTES / size_of_each(r->held_newest)
-			: 0;
 }

@@ -311,8 +311,6 @@ TEST(so_it_is_when_the_store_is_small)
 	struct config_gossip c = defaults();
 
 	c.store_messages = 60;
-	/* No request lets a link trail: trail.c measures in whole batches. */
-	c.slow_ms = -1;
 	play_pair(&c, false);
 }
 

@@ -42,9 +42,14 @@ static void stream_to(struct fixture *f, uint64_t bytes)
 
 static void progress(struct fixture *f, int64_t ms, uint64_t bytes_per_ms)
 {
-	f->now += ms;
-	moved += (uint64_t)ms * bytes_per_ms;
-	step(f, &(struct event){ EV_SLOW, .link = SLOW, .sent = moved });
+	do {
+		int64_t some_ms = MIN(ms, 100);
+
+		f->now += some_ms;
+		moved += (uint64_t)some_ms * bytes_per_ms;
+		step(f, &(struct event){ EV_SLOW, .link = SLOW, .sent = moved });
+		ms -= some_ms;
+	} while (ms > 0);
 }
 
 static struct fixture *fixture_feeding(struct addr slow)
@@ -252,13 +257,27 @@ TEST(the_number_of_messages_limits_the_lead_too)
 {
 	struct fixture *f = fixture_trailing(number_addr(1));
 
-	f->node->g.store.count_max = 20 * BATCH;
-	for (int i = 0; i < 7; i++)
+	f->node->g.store.bytes_max *= 8;
+	f->node->g.store.count_max = 16384;
+	while (newest < 6000)
 		stream(f);
 	assert_false(holds(f, false));
-	for (int i = 0; i < 3; i++)
+	while (newest < 6400)
 		stream(f);
 	assert_true(holds(f, false));
+	fixture_free(f);
+}
+
+TEST(no_link_trails_in_a_small_store)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	f->node->g.store.count_max = 16383;
+	progress(f, 0, 0);
+	f->node->g.store.count_max = 16384;
+	f->node->g.store.bytes_max = STORE_BYTES / 2 - 1;
+	progress(f, 0, 0);
+	assert_int_equal(node_trailing(f->node), 0);
 	fixture_free(f);
 }
 
@@ -279,8 +298,7 @@ TEST(only_a_neighbor_that_keeps_up_its_rate_is_waited_for)
 			cases[i].relayed ? relayed_addr(1) : number_addr(1));
 
 		stream_to(f, LEAD_BYTES + 200000);
-		for (int k = 0; k < 30; k++)
-			progress(f, 100, cases[i].bytes_per_ms);
+		progress(f, 3000, cases[i].bytes_per_ms);
 		stream(f);
 		assert_int_equal(holds(f, false), cases[i].publisher);
 		assert_int_equal(holds(f, true), cases[i].forwarder);
@@ -300,6 +318,18 @@ TEST(a_fast_neighbor_that_freezes_is_waited_for_three_seconds_at_most)
 	progress(f, 100, 0);
 	stream(f);
 	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
+TEST(a_pause_of_this_peer_does_not_count_against_the_neighbor)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream_to(f, LEAD_BYTES + 200000);
+	f->now += 5000;
+	progress(f, 0, 0);
+	stream(f);
+	assert_true(holds(f, false));
 	fixture_free(f);
 }
 
@@ -329,7 +359,7 @@ TEST(a_neighbor_that_fetches_from_far_back_is_waited_for)
 	assert_int_equal(sent_to(f), link_bit(HEALTHY));
 	assert_int_equal(drain(f, &next), 0);
 	assert_true(holds(f, false));
-	f->now += 2000; /* only what it has fetched elsewhere shows its rate */
+	progress(f, 2000, 0); /* it fetches elsewhere */
 	announce(f, SLOW, 1, 500);
 	stream_to(f, LEAD_BYTES + 900000);
 	assert_true(holds(f, false));
@@ -338,6 +368,23 @@ TEST(a_neighbor_that_fetches_from_far_back_is_waited_for)
 	ask(f, newest - 10, newest);
 	link_event(f, SLOW, EV_DRAINED);
 	assert_int_equal(node_trailing(f->node), 0);
+	fixture_free(f);
+}
+
+TEST(a_slow_neighbor_with_another_parent_is_waited_for)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	struct identity from = other_run(1);
+
+	stream_to(f, LEAD_BYTES / 2);
+	announce(f, SLOW, 1, 10);
+	assert_int_equal(node_trailing(f->node), 0); /* they are on its link */
+	hear_run(f, SLOW, MSG_PRUNE, &from);
+	announce(f, SLOW, 11, 20);
+	stream_to(f, LEAD_BYTES + 200000);
+	assert_true(holds(f, false));
+	announce(f, SLOW, 21, 500);
+	assert_false(holds(f, false));
 	fixture_free(f);
 }
 
@@ -390,6 +437,45 @@ TEST(a_peer_that_trails_stops_feeding_the_others_once)
 	hear_run(f, HEALTHY, MSG_GRAFT, &from);
 	stream(f);
 	assert_int_equal(sent_to(f), link_bit(HEALTHY));
+	fixture_free(f);
+}
+
+TEST(a_peer_that_trails_reports_its_progress_to_its_parent)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	announce(f, 0, newest + 1, newest + 1000);
+	stream(f);
+	assert_true(wait_said(f, MSG_HAVE, 300));
+	assert_int_equal(said_to(f, 0, MSG_HAVE, 0)->have.ranges.v[0].last,
+			 newest);
+	fixture_free(f);
+}
+
+TEST(a_peer_far_behind_waits_for_one_retransmission)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	struct step s = fixture_step(f);
+
+	announce(f, HEALTHY, newest + 1, newest + 1000);
+	assert_false(wait_said(f, MSG_GET_DATA, pull_ask_after(s.n) + 200));
+	assert_true(wait_said(f, MSG_GET_DATA, 100));
+	fixture_free(f);
+}
+
+TEST(a_peer_that_fetches_a_backlog_asks_for_new_announcements_at_once)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	struct identity from = other_run(1);
+	struct batch *b = batch_of(&from, newest + 1, newest + BATCH, text());
+
+	announce(f, 0, newest + 1, newest + 250);
+	assert_true(wait_said(f, MSG_GET_DATA, 1000));
+	announce(f, 0, newest + 1000, newest + 1000);
+	hear_slice(f, 0, batch_all(b), FRAME_RECOVERY, 0);
+	batch_release(b);
+	announce(f, 0, newest + 251, newest + 500);
+	assert_non_null(said_to(f, 0, MSG_GET_DATA, 0));
 	fixture_free(f);
 }
 

@@ -1,0 +1,93 @@
+/* Decides what this peer does when neighbors have announced much more of a run
+ * than it has: wait for a parent that lets it trail (trail.c), or leave a parent
+ * that is slow itself. */
+#include "core/gossip/broadcast/broadcast.h"
+#include "core/gossip/repair/repair.h"
+
+#include <sys/param.h>
+
+#define MUCH_BYTES 262144      /* a smaller lag is normal */
+#define OVERDUE_MS 400         /* a parent may be so far behind the others */
+#define RESEND_MS 250          /* the time of a TCP retransmission */
+#define CATCH_UP_BYTES 1048576 /* asked of one link at a time */
+
+uint64_t behind_position(const struct origin *r)
+{
+	return r->trails && !r->fetched ? r->fed_seq
+					: ranges_newest(&r->covered);
+}
+
+static uint64_t size_of_each(const struct stored *e)
+{
+	return store_size(&e->v) / slice_count(&e->v);
+}
+
+/* Estimates how much of the store the run's newer, announced messages take. */
+static uint64_t lag_of(const struct step *s, const struct origin *r)
+{
+	const struct store *store = &s->g->store;
+	uint64_t position = behind_position(r);
+
+	if (r->held_newest == NULL || r->announced <= position ||
+	    !trail_is_possible(s))
+		return 0;
+	return MIN(r->announced - position, store->count_max) *
+	       larger(size_of_each(r->held_newest),
+		      store->bytes_max / store->count_max);
+}
+
+/* An outbox can be on its way without any neighbor being slow. */
+static bool is_overtaken(const struct step *s, uint64_t lag)
+{
+	return lag > larger(s->g->store.bytes_max / 2,
+			    s->n->config->gossip.outbox_max);
+}
+
+static bool parent_is_slow(const struct step *s, const struct origin *r,
+			   uint64_t lag)
+{
+	uint64_t much = MIN(s->g->store.bytes_max / 16,
+			    s->n->config->gossip.outbox_max / 2);
+
+	if (is_overtaken(s, lag))
+		return true;
+	/* Nobody is ahead of the publisher: then this peer is the slow one. */
+	return lag > much && s->now - r->awaited_ms > OVERDUE_MS &&
+	       !identity_equal(&s->n->links[r->parent].info.id, &r->id);
+}
+
+/* A parent that has announced the messages either lets this peer trail, or
+ * waits for a request. */
+int64_t behind_patience_ms(const struct step *s, const struct origin *r,
+			   bool announced)
+{
+	int64_t most_ms = s->n->config->gossip.ask_max_ms;
+	int64_t ms = pull_ask_after(s->n);
+	uint64_t lag = lag_of(s, r);
+
+	if (announced ? r->fetched : parent_is_slow(s, r, lag))
+		return 0;
+	if (lag <= MUCH_BYTES)
+		return ms;
+	return MAX(ms, r->trails ? most_ms : MIN(most_ms, ms + RESEND_MS));
+}
+
+void behind_on_news(struct step *s, struct origin *r, uint8_t slot,
+		    bool announced)
+{
+	uint64_t lag = lag_of(s, r);
+	bool trails = lag > MUCH_BYTES && (r->trails || announced);
+
+	if (trails && !r->trails)
+		r->eager &= link_bit(slot);
+	r->trails = trails;
+	if (lag <= MUCH_BYTES || r->fed_seq >= r->awaited) {
+		r->awaited = r->announced;
+		r->awaited_ms = s->now;
+	}
+	s->g->overtaken = is_overtaken(s, lag);
+	s->g->catch_up_n =
+		trails && r->fetched
+			? CATCH_UP_BYTES / size_of_each(r->held_newest)
+			: 0;
+}
