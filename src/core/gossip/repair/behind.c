@@ -1,6 +1,6 @@
 /* Decides what this peer does when neighbors have announced much more of a run
- * than it has: wait for a parent that lets it trail (trail.c), or leave a parent
- * that is slow itself. */
+ * than it has: wait for a parent that lets it trail (trail.c), or leave a
+ * parent that is slow itself. */
 #include "core/gossip/broadcast/broadcast.h"
 #include "core/gossip/repair/repair.h"
 

@@ -486,7 +486,7 @@ bool pull_announce(struct step *s, struct range *v,
 
 	if (v->last <= gone)
 		return true;
-	if (r != NULL && r->parent == a->link)
+	if (r != NULL && r->parent == a->link && v->last > behind_position(r))
 		r->awaited_ms = s->now;
 	if (left.first <= gone)
 		left.first = gone + 1;

@@ -168,8 +168,9 @@ static void add_credit(struct step *s, struct trail *t)
 	if (bytes > 0)
 		t->progress_ms = s->now;
 	for (unsigned i = 0; i < PACES; i++) {
-		int64_t earned_ms =
-			since_ms > STOPPED_MS ? since_ms : (int64_t)(bytes / RATES[i]);
+		int64_t earned_ms = since_ms > STOPPED_MS
+					    ? since_ms
+					    : (int64_t)(bytes / RATES[i]);
 		int64_t due_ms = t->paces[i].due_ms + earned_ms;
 
 		t->paces[i].due_ms =

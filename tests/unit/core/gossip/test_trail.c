@@ -47,7 +47,8 @@ static void progress(struct fixture *f, int64_t ms, uint64_t bytes_per_ms)
 
 		f->now += some_ms;
 		moved += (uint64_t)some_ms * bytes_per_ms;
-		step(f, &(struct event){ EV_SLOW, .link = SLOW, .sent = moved });
+		step(f,
+		     &(struct event){ EV_SLOW, .link = SLOW, .sent = moved });
 		ms -= some_ms;
 	} while (ms > 0);
 }
