@@ -11,8 +11,8 @@
 
 #define LANES 8
 #define TICK_MS 500
-#define GATHER_MS 10 /* lets answers that arrive together share a listing */
-#define INQUIRY_MS 10000    /* the last part of the wait, at most half of it */
+#define GATHER_MS 10     /* lets answers that arrive together share a listing */
+#define INQUIRY_MS 10000 /* the last part of the wait, at most half of it */
 #define INQUIRY_MACHINES 60 /* names in one call; with more, all are asked */
 #define ALL_OUTPUT_MAX (1 << 20) /* every machine receives every answer */
 
@@ -205,14 +205,48 @@ static void take_reason(void *asking, const struct seedpeer_result *r)
 				allocated(strdup(r->data));
 }
 
+/* Puts or deletes a check. On a stalled disk, that is abandoned a tick after
+ * the deadline, which leaves the daemon time to give its reason. */
+static bool write_check(const struct asking *k, int operation)
+{
+	size_t size = operation == SEEDPEER_PUT ? k->text.len : 0;
+	int64_t end_ms = MAX(k->deadline_ms, clock_ms()) + TICK_MS;
+	char earlier[ERROR_MAX];
+	seedpeer_task *task;
+
+	FORMAT(earlier, "%s", error_text());
+	if (!network_ok(seedpeer_begin_value(k->fleet.peer, operation,
+					     key_of_question(k->lane).text,
+					     k->text.data, size, &task)))
+		return false;
+	while (poll(&(struct pollfd){ seedpeer_task_fd(task), POLLIN, 0 }, 1,
+		    clock_left(end_ms)) < 0 &&
+	       errno == EINTR)
+		; /* Ctrl-C is no failure of the daemon */
+	if (network_await(task, 0, NULL))
+		return true;
+	if (errno == EINPROGRESS && k->unusable)
+		error_set("%s", earlier);
+	return false;
+}
+
+static bool put_question(const struct asking *k)
+{
+	if (k->question.kind == QUESTION_CHECK)
+		return write_check(k, SEEDPEER_PUT);
+	return network_ok(seedpeer_put(k->fleet.peer,
+				       key_of_question(k->lane).text,
+				       k->text.data, k->text.len));
+}
+
 void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
 {
-	struct key key = key_of_question(k->lane);
 	int64_t start_ms = clock_ms(), end_ms = deadline_ms;
 	struct fleet *f = &k->fleet;
 	seedpeer_task *inquiry = NULL;
 	bool stored = false;
 
+	k->deadline_ms = deadline_ms;
 	for (size_t before = 0, missing; (missing = collect(k, start_ms)) > 0;
 	     before = missing) {
 		if (missing != before)
@@ -220,9 +254,7 @@ void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
 		if (fleet_interrupted || clock_ms() >= end_ms)
 			break;
 		k->sent = true; /* a write that fails may still take effect */
-		stored = stored ||
-			 network_ok(seedpeer_put(f->peer, key.text,
-						 k->text.data, k->text.len));
+		stored = stored || put_question(k);
 		if (k->question.kind == QUESTION_CHECK && stored &&
 		    inquiry == NULL &&
 		    clock_left(end_ms) <= MIN(patience_ms / 2, INQUIRY_MS))
@@ -249,9 +281,10 @@ int ask_close(struct asking *k, size_t passed)
 	struct asked_tally t = { passed, k->fleet.count, k->unusable,
 				 fleet_interrupted != 0, k->fleet.metrics };
 
-	/* A check may stay, which saves another wait for a stalled disk. */
-	if (!k->unusable || k->question.kind != QUESTION_CHECK)
+	if (k->question.kind != QUESTION_CHECK)
 		seedpeer_delete(k->fleet.peer, key_of_question(k->lane).text);
+	else if (!k->unusable) /* a check may stay */
+		write_check(k, SEEDPEER_DELETE);
 	fleet_close(&k->fleet);
 	return statuses[asked_ending(&t)];
 }

@@ -21,9 +21,10 @@ struct asking {
 	struct asked *at;   /* for each of them */
 	char lane[LANE_MAX + 1], patterns[1024];
 	struct question question;
-	struct buf text; /* of the question */
-	bool sent;       /* that may have left this machine */
-	bool unusable;   /* the last call of the daemon has failed */
+	struct buf text;     /* of the question */
+	bool sent;           /* that may have left this machine */
+	bool unusable;       /* the last call of the daemon has failed */
+	int64_t deadline_ms; /* of the last ask_await */
 };
 
 /* Selects the machines, takes a lane of this kind, and follows its answers and

@@ -257,6 +257,25 @@ def test_a_stalled_disk_explains_a_missing_answer(net):
         assert wait_until(explanation, 90).startswith("the disk is stalled or slow; ")
 
 
+def test_a_check_ends_in_time_when_its_own_disk_stalls(net):
+    """A write may wait 10 s, and each of these checks has one left to make at its deadline."""
+    fleet = Solo(net, faulty_disk=True)
+    host = fleet.first
+    host.env["DISK_SHIM_FILE"] = "values.db"
+    host.restart()
+    wait_until(lambda: problems(fleet) == [], 30)
+    signal_family(host.agent.pid, signal.SIGSTOP)
+    try:
+        before = net.start(host.argv("check", "--wait", 11), "before", expect=1)
+        wait_until(lambda: host.stored("question"), 30)
+        with host.disk("stall"):
+            during = net.start(host.argv("check", "--wait", 11), "during", expect=69)
+            wait_until(lambda: not before.running() and not during.running(), 18)
+        assert "values.db: the disk is stalled" in during.err()
+    finally:
+        signal_family(host.agent.pid, signal.SIGCONT)
+
+
 def test_a_new_disk_without_the_tag_is_a_problem_until_the_target_is_removed(net):
     fleet = Solo(net, peer__tags="role=shop")
     host = fleet.first
