@@ -5,6 +5,7 @@
 #include "deploy/pure/key_state.h"
 #include "deploy/root/child.h"
 #include "deploy/root/fetch.h"
+#include "io/transport/seed_talk.h"
 
 #include <sys/stat.h>
 
@@ -30,11 +31,11 @@ static int conclude(const struct keystore *k, const struct fetcher *f)
 	}
 	if (state == KEY_REFUSED && f->refused == f->accepted)
 		SAY("half of the seeds refuse the key in %s; either they or "
-		    "this machine have missed a rotation",
+		    "this machine have missed a rotation" OR_FILTER,
 		    k->key_path);
 	else if (state == KEY_REFUSED)
 		SAY("the seeds refuse the key in %s; run " PEER_COMMAND
-		    " join --update with a current join file",
+		    " join --update with a current join file" OR_FILTER,
 		    k->key_path);
 	if (k->notice.text == NULL || notice_brings(&k->notice, &k->keys.v[0]))
 		return state == KEY_CURRENT ? EXIT_DONE : EXIT_FAILED;

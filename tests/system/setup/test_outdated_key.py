@@ -148,3 +148,4 @@ def test_refresh_fails_while_the_seeds_refuse_the_key(net, with_notice):
     alpha.start_seed()
     done = shop.deploy("refresh")
     assert done.returncode == 1 and b"the seeds refuse the key" in done.stderr, done.stderr
+    assert b"or the seed is out of threads or descriptors" in done.stderr
