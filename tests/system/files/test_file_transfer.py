@@ -503,6 +503,7 @@ def test_a_relayed_writer_tries_a_second_taker_and_drops_it_if_it_is_no_faster(n
         take(second, 2048)
         with pytest.raises(client.Ended):
             second.recv()
+        assert not any(admitted() for _ in range(3)), "the next trial has to wait"
 
 
 @pytest.mark.parametrize("failing", ["tmp-", "files"], ids=["content", "folder"])

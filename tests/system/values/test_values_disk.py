@@ -5,6 +5,7 @@ import itertools
 import os
 import re
 import signal
+import time
 from functools import partial
 from pathlib import Path
 
@@ -193,6 +194,39 @@ def test_writes_pass_the_syncs_of_a_slow_disk_and_old_data_is_erased_later(net):
         assert host.files_with(b"secret-2") == ["values.db-wal"]
     gate.unlink()
     wait_until(lambda: not host.files_with(b"secret-"), 30, "the recovered disk erases it")
+
+
+@slow
+def test_a_slow_disk_confirms_a_write_only_after_a_later_sync_has_succeeded(net):
+    host, other = pair(net, faulty_disk=True)
+    gate = host.journal.with_name("values.db-wal.stall")
+    with host.disk("slow", 1100):
+        other.succeeds("--put", "a", "1", "--confirm", "--all")  # a slow sync has ended
+        gate.touch()
+        host.put({"a": "2"})
+        host.wait_status(values_file_stalled=1)
+        waiting = other.pipeline("--put", "b", "1", "--confirm", "--wait", str(60 * SLOW))
+        host.wait_values({"a": "2", "b": "1"})
+        with host.disk("slow", 3000):
+            gate.unlink()  # for the sync that began before the write
+            time.sleep(0.2)
+            gate.touch()
+            time.sleep(4.5)
+    assert waiting.running()
+    (host.directory / "disk.sync").touch()
+    gate.unlink()
+    host.wait_status(values_file="ok", values_file_failures=1)
+    assert waiting.wait() == 0
+
+
+@slow
+def test_a_receipt_names_the_stalled_disk_that_a_hook_waits_for(net):
+    host, other = pair(net, faulty_disk=True, **WITH_HOOK)
+    with host.disk("stall"):
+        other.put({"a": "1"})
+        host.wait_status(values_file_stalled=1)
+        run_into_deadline(partial(other.run, "--put", "a", "2", "--applied"),
+                          lambda done: re.search(b"waiting +" + STALLED, done.stdout))
 
 
 @slow

@@ -363,6 +363,25 @@ static bool somebody_waits(struct link *l)
 	return waits;
 }
 
+FIXTURE_TEST(a_link_is_slow_only_if_it_moves_little_while_it_is_waited_for)
+{
+	size_t n = fill(f);
+	pthread_t waiter;
+
+	assert_false(link_wait_room(f->link, 0, clock_ms(), 20, INT64_MAX));
+	assert_false(link_is_slow(f->link, PATIENCE_MS, 1));
+	assert_true(link_is_slow(f->link, 1, 1));
+	assert_false(link_is_slow(f->link, 1, 1));
+
+	assert_false(link_wait_room(f->link, 0, clock_ms(), 20, INT64_MAX));
+	assert_ok(thread_start(&waiter, wait_for_room, f, "wait"));
+	EVENTUALLY(somebody_waits(f->link));
+	link_use_writer(f->link, f->writer);
+	expect_all(f, n);
+	thread_join(waiter);
+	assert_false(link_is_slow(f->link, 1, 1));
+}
+
 /* Whatever ends the link: who waits is woken, and nobody waits any more. */
 static void expect_end_wakes(struct fixture *f, void (*end)(struct link *l))
 {

@@ -334,6 +334,22 @@ TEST(a_pause_of_this_peer_does_not_count_against_the_neighbor)
 	fixture_free(f);
 }
 
+TEST(announcing_more_than_was_held_back_is_no_progress)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	uint64_t next = 1;
+
+	stream(f);
+	announce(f, SLOW, 1, 1000000);
+	for (; f->node->g.store.arrived_bytes < LEAD_BYTES * 2; next += BATCH)
+		hear_batch(f, 0, 2, next);
+	assert_true(holds(f, false));
+	f->now += 2000;
+	hear_batch(f, 0, 2, next);
+	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
 TEST(a_lone_message_waits_only_as_long_as_it_takes_at_the_minimum_rate)
 {
 	struct fixture *f = fixture_trailing(number_addr(1));
