@@ -22,7 +22,8 @@
  *   disk.pending    the process is killed after a sender's pending line
  *   disk.done       the process is killed before a sender's done line
  *
- * A sync of FILE waits while FILE.stall exists.
+ * A sync of FILE waits while FILE.stall exists. It first removes the directory
+ * disk.unheld, and goes on early if it can remove the directory disk.pass.
  * The variable DISK_SHIM_FILE names another database than messages.db. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -319,7 +320,9 @@ static void delay_sync(const char *path)
 
 	snprintf(stall, sizeof stall, "%.*s.stall",
 		 (int)(strlen(path) - strlen(SUFFIX)), path);
-	while (access(stall, F_OK) == 0)
+	if (access(stall, F_OK) == 0)
+		rmdir("disk.unheld");
+	while (access(stall, F_OK) == 0 && rmdir("disk.pass") != 0)
 		usleep(10000);
 	if (stat("disk.slow", &delay) == 0)
 		usleep((useconds_t)delay.st_size * 1000);

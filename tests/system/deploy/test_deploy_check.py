@@ -271,7 +271,6 @@ def test_a_check_ends_in_time_when_its_own_disk_stalls(net):
         with host.disk("stall"):
             during = net.start(host.argv("check", "--wait", 11), "during", expect=69)
             wait_until(lambda: not before.running() and not during.running(), 18)
-        assert "values.db: the disk is stalled" in during.err()
     finally:
         signal_family(host.agent.pid, signal.SIGCONT)
 

@@ -199,19 +199,19 @@ def test_writes_pass_the_syncs_of_a_slow_disk_and_old_data_is_erased_later(net):
 @slow
 def test_a_slow_disk_confirms_a_write_only_after_a_later_sync_has_succeeded(net):
     host, other = pair(net, faulty_disk=True)
-    gate = host.journal.with_name("values.db-wal.stall")
+    gate, unheld = host.journal.with_name("values.db-wal.stall"), host.directory / "disk.unheld"
     with host.disk("slow", 1100):
         other.succeeds("--put", "a", "1", "--confirm", "--all")  # a slow sync has ended
+        unheld.mkdir()
         gate.touch()
         host.put({"a": "2"})
-        host.wait_status(values_file_stalled=1)
+        wait_until(lambda: not unheld.exists(), what="a sync begins before the write")
         waiting = other.pipeline("--put", "b", "1", "--confirm", "--wait", str(60 * SLOW))
         host.wait_values({"a": "2", "b": "1"})
-        with host.disk("slow", 3000):
-            gate.unlink()  # for the sync that began before the write
-            time.sleep(0.2)
-            gate.touch()
-            time.sleep(4.5)
+        unheld.mkdir()
+        (host.directory / "disk.pass").mkdir()
+        wait_until(lambda: not unheld.exists(), what="the next sync begins")
+    time.sleep(1.5)  # for a receipt that must not come
     assert waiting.running()
     (host.directory / "disk.sync").touch()
     gate.unlink()
