@@ -80,14 +80,16 @@ static struct lag *find_lag(const struct trail *t, const struct identity *run)
 	return NULL;
 }
 
-/* Returns NULL if there is no room. The message must be stored. A neighbor that
- * lacked nothing gets forward_wait to show its rate. */
+/* Returns NULL if there is no room, or the message is already evicted. A
+ * neighbor that lacked nothing gets forward_wait to show its rate. */
 static struct lag *add_lag(struct step *s, struct trail *t,
 			   const struct origin *r, uint64_t seq)
 {
 	int64_t due_ms = s->now + s->n->config->gossip.forward_wait_ms;
 	const struct stored *e = store_find(r, seq);
 
+	if (e == NULL)
+		return NULL;
 	if ((t->v == NULL || t->n == t->cap) &&
 	    (t->cap == LAGS_MAX ||
 	     !ARRAY_RESIZE(t->v, t->cap, t->cap > 0 ? 2 * t->cap : 4)))

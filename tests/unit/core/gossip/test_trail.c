@@ -517,3 +517,18 @@ TEST(a_slow_parent_is_left_before_the_store_overtakes_this_peer)
 	assert_true(passes_over_parent(HEALTHY, 5000));
 	assert_false(passes_over_parent(0, 5000));
 }
+
+TEST(a_store_may_shrink_while_a_link_trails)
+{
+	for (uint64_t most = 1; most < 4 * BATCH; most++) {
+		struct fixture *f = fixture_feeding(number_addr(1));
+
+		hear_batch(f, 0, 2, 1);
+		hear_batch(f, 0, 3, 1);
+		progress(f, 0, 0);
+		f->node->g.store.count_max = most;
+		stream(f);
+		hear_batch(f, 0, 2, BATCH + 1);
+		fixture_free(f);
+	}
+}
