@@ -57,6 +57,7 @@ struct node *node_new(const struct node_options *o)
 	n->n.standby = o->standby;
 	n->n.awaits_daemon = o->awaits_daemon;
 	n->n.transient = o->transient;
+	n->g.short_lived = o->short_lived;
 	n->n.learn_address = o->learn_address;
 	rng_init(&n->n.rng, o->rng_seed);
 	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);

@@ -45,6 +45,7 @@ struct node_options {
 	bool awaits_daemon; /* standbys do not acknowledge yet (R23) */
 	bool takes_over;    /* from a daemon: its consumer started earlier */
 	bool transient;     /* it only publishes, so it acknowledges nothing */
+	bool short_lived;   /* it is no daemon, so no neighbor may trail it */
 	bool journaled;     /* see core/persist.h */
 	bool values;        /* it holds them */
 	uint64_t rng_seed;

@@ -63,6 +63,8 @@ struct lag {
 	struct identity run;
 	uint64_t first, next; /* first .. next - 1 were sent without a gap */
 	bool fetches;         /* it asks for them, so they are not sent */
+	struct span passed;   /* the last ones that were sent ahead of the rest */
+	unsigned holes;       /* such spans */
 };
 
 enum trail_rate { PACE_ANY, PACE_FAST, PACES };
@@ -76,6 +78,7 @@ struct trail {
 	} oldest;                       /* that the neighbor lacks */
 	uint64_t sent;                  /* of the last EV_SLOW */
 	uint64_t moved, fetched, credited; /* bytes of progress */
+	uint64_t expiring; /* the place of the last deferred message with a TTL */
 	uint64_t bypassed; /* new bytes for which the link is not eager */
 	int64_t begun_ms, progress_ms, credited_ms;
 	struct trail_pace {
@@ -208,6 +211,7 @@ struct gossip {
 	link_set behind;      /* get no messages until drained */
 	link_set trailing;    /* get messages from the store: see trail.c */
 	uint64_t catch_up_n;  /* messages to ask for at a time, if it trails */
+	bool short_lived;     /* see struct node_options */
 	bool overtaken;       /* this peer lacks half a store itself */
 	link_set lazy;        /* their lazy_until may be in the future */
 	uint64_t taken_since; /* see struct node_options */

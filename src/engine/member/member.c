@@ -142,6 +142,7 @@ enum err member_identify(struct member *me, const struct places *listen,
 	out->standby = me->standby;
 	out->awaits_daemon = me->awaits_daemon;
 	out->transient = me->transient;
+	out->short_lived = !me->is_daemon;
 	out->journaled =
 		me->is_daemon && me->state != NULL && me->config->store.persist;
 	out->values = me->is_daemon;

@@ -10,6 +10,7 @@
 #include "core/gossip/repair/repair.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #define LAGS_MAX 1024     /* further runs are queued on the link as usual */
@@ -17,7 +18,8 @@
 #define CREDIT_WAITS 3    /* the most credit, and debt, in forward_wait */
 #define LEAST_MS 1000     /* that a link trails */
 #define STOPPED_MS 500    /* see add_credit */
-#define FAR_PARTS 10      /* so much of the store is far behind */
+#define HOLES_MAX (RANGES_SPANS_MAX / 4) /* that pass_lag may cause */
+#define FAR_PARTS 10 /* so much of the store is far behind */
 #define STORE_MIN_BYTES (UINT64_C(4) << 20)
 #define STORE_MIN_MESSAGES 16384
 
@@ -34,9 +36,12 @@ bool trail_is_possible(const struct step *s)
 	       s->g->store.count_max >= STORE_MIN_MESSAGES;
 }
 
+/* A member that ends with its program would take the deferred messages along.
+ */
 static bool may_trail(const struct step *s, uint8_t slot)
 {
-	return trail_is_possible(s) && (s->g->behind & link_bit(slot)) == 0;
+	return trail_is_possible(s) && !s->g->short_lived &&
+	       (s->g->behind & link_bit(slot)) == 0;
 }
 
 static bool is_trailing(const struct step *s, uint8_t slot)
@@ -66,10 +71,18 @@ static bool is_far(const struct store *store, const struct stored *e,
 	return filled_since(store, point_of(e)) > store->bytes_max / parts;
 }
 
+static bool lacks_expiring(const struct trail *t)
+{
+	return t->oldest.place <= t->expiring;
+}
+
+/* Messages with a TTL get hardly any lead, because they would expire. */
 static bool exceeds_lead(const struct store *store, const struct trail *t)
 {
-	return t->n > 0 &&
-	       filled_since(store, t->oldest) > store->bytes_max / 8 * 3;
+	uint64_t lead =
+		lacks_expiring(t) ? 2 * PUMP_BYTES : store->bytes_max / 8 * 3;
+
+	return t->n > 0 && filled_since(store, t->oldest) > lead;
 }
 
 static struct lag *find_lag(const struct trail *t, const struct identity *run)
@@ -212,13 +225,15 @@ static bool is_only_source(const struct store *store, const struct trail *t)
 static enum trail_rate rate_for(const struct step *s, uint8_t slot,
 				bool forwards)
 {
+	const struct trail *t = &s->g->links[slot].trail;
+	bool relayed = addr_is_relayed(&s->n->self.addr) ||
+		       addr_is_relayed(&s->n->links[slot].info.id.addr);
+
 	if (!forwards)
 		return PACE_ANY;
-	if (addr_is_relayed(&s->n->self.addr) ||
-	    addr_is_relayed(&s->n->links[slot].info.id.addr) ||
-	    !is_only_source(&s->g->store, &s->g->links[slot].trail))
+	if (!is_only_source(&s->g->store, t))
 		return PACE_FAST;
-	return PACE_ANY;
+	return relayed && !lacks_expiring(t) ? PACE_FAST : PACE_ANY;
 }
 
 int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards)
@@ -295,6 +310,55 @@ void trail_on_slow(struct step *s, uint8_t slot, uint64_t sent)
 	trail_update(s, slot);
 }
 
+/* Sends a few messages on another topic at once, so that an alarm does not wait
+ * behind a burst. They are flagged as a recovery, or the neighbor would take
+ * them for the stream's position. Returns whether it did. */
+static bool pass_lag(struct step *s, uint8_t slot, struct lag *l,
+		     const struct origin *r, const struct slice *v)
+{
+	const struct stored *e = store_find(r, v->first);
+	const struct stored *burst = next_stored(l, r);
+	struct plain_text a, b;
+
+	if (e == NULL || burst == NULL || v->first <= l->next ||
+	    slice_body_bytes(v) > BULKY_BYTES)
+		return false;
+	a = batch_topic(v->batch, v->first);
+	b = batch_topic(burst->v.batch, l->next);
+	if (a.n == b.n && memcmp(a.at, b.at, a.n) == 0)
+		return false;
+	if (l->passed.last < l->next)
+		l->holes = 0;
+	if (l->passed.last + 1 != v->first) {
+		if (l->holes == HOLES_MAX)
+			return false;
+		l->holes++;
+		l->passed.first = v->first;
+	}
+	l->passed.last = v->last;
+	gossip_send(s, link_bit(slot), v, FRAME_RECOVERY, e->came.hops);
+	return true;
+}
+
+/* Returns false if the messages must be queued on the link as usual. Those
+ * before the lag are only announced. */
+static bool defer(struct step *s, uint8_t slot, const struct origin *r,
+		  const struct slice *v)
+{
+	struct trail *t = &s->g->links[slot].trail;
+	struct lag *l = find_lag(t, &r->id);
+
+	if (l == NULL)
+		l = add_lag(s, t, r, v->first);
+	if (l == NULL)
+		return false;
+	if (!pass_lag(s, slot, l, r, v) && v->batch->expires)
+		t->expiring = s->g->store.arrived;
+	if (!l->fetches)
+		gossip_watch(s, slot);
+	return true;
+}
+
 link_set trail_defer(struct step *s, const struct origin *r,
 		     const struct slice *v, link_set eager)
 {
@@ -302,26 +366,16 @@ link_set trail_defer(struct step *s, const struct origin *r,
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		struct trail *t = &s->g->links[i].trail;
-		const struct lag *l;
 
 		if (!is_trailing(s, i))
 			continue;
 		charge(s, t, store_size(v));
 		if (t->n == 0)
 			t->bypassed = 0;
-		if ((eager & link_bit(i)) == 0) {
+		if ((eager & link_bit(i)) == 0)
 			t->bypassed += store_size(v);
-			continue;
-		}
-		l = find_lag(t, &r->id);
-		if (l == NULL)
-			l = add_lag(s, t, r, v->first);
-		if (l == NULL)
-			continue;
-		/* Messages before l->next are only announced. */
-		deferred |= link_bit(i);
-		if (!l->fetches)
-			gossip_watch(s, i);
+		else if (defer(s, i, r, v))
+			deferred |= link_bit(i);
 	}
 	return deferred;
 }
@@ -381,7 +435,8 @@ static void push(struct step *s, uint8_t slot, struct lag *l,
 	       (e = next_stored(l, r)) != NULL) {
 		struct slice v = gossip_take(e, l->next, SEQ_MAX, left);
 
-		gossip_send(s, link_bit(slot), &v, 0, e->came.hops);
+		if (v.first < l->passed.first || v.last > l->passed.last)
+			gossip_send(s, link_bit(slot), &v, 0, e->came.hops);
 		if (r->pinned)
 			sync_queued(s, link_bit(slot), &v);
 		l->next = v.last + 1;

@@ -171,6 +171,81 @@ TEST(a_quiet_run_does_not_wait_behind_a_loud_one)
 	fixture_free(f);
 }
 
+static void hear_alarm(struct fixture *f, const char *topic)
+{
+	struct message m = { .type = MSG_MESSAGE,
+			     .message = { .origin = other_run(1),
+					  .seq = ++newest,
+					  .topic = { topic, strlen(topic) } } };
+	struct batch *b = NULL;
+
+	assert_int_equal(codec_encode(&m, &b), ERR_OK);
+	hear_slice(f, 0, batch_all(b), 0, 0);
+	batch_release(b);
+}
+
+TEST(a_small_message_on_another_topic_passes_the_burst)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	uint64_t next = newest + 1;
+
+	stream_to(f, LEAD_BYTES / 2);
+	hear_alarm(f, "");
+	assert_int_equal(sent_count(f, SLOW), 0);
+	hear_alarm(f, "alarm");
+	assert_int_equal(sent_count(f, SLOW), 1);
+	assert_int_equal(effect_at(f, EF_SEND, 0)->send.flags, FRAME_RECOVERY);
+	while (drain(f, &next) > 0)
+		;
+	assert_int_equal(next, newest);
+	fixture_free(f);
+}
+
+TEST(passing_leaves_the_neighbor_a_limited_number_of_holes)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	uint64_t passed = 0;
+
+	for (int i = 0; i < RANGES_SPANS_MAX; i++) {
+		hear_alarm(f, "");
+		hear_alarm(f, "alarm");
+		passed += sent_count(f, SLOW);
+	}
+	assert_int_equal(passed, RANGES_SPANS_MAX / 4);
+	fixture_free(f);
+}
+
+TEST(messages_with_a_ttl_get_hardly_any_lead)
+{
+	struct fixture *f = fixture_trailing(relayed_addr(1));
+	struct identity from = other_run(1);
+	struct batch *b = batch_of(&from, newest + 1, newest + BATCH, text());
+	uint64_t next = newest + 1;
+
+	b->expires = true;
+	hear_slice(f, 0, batch_all(b), 0, 0);
+	batch_release(b);
+	newest += BATCH;
+	progress(f, 3000, 1000);
+	stream_to(f, LEAD_BYTES / 2);
+	assert_true(holds(f, false) && holds(f, true));
+	drain(f, &next);
+	assert_false(holds(f, false) || holds(f, true));
+	fixture_free(f);
+}
+
+TEST(only_a_daemon_lets_a_link_trail)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	f->node->g.short_lived = true;
+	progress(f, 0, 0);
+	stream_to(f, LEAD_BYTES);
+	ask(f, 1, 10);
+	assert_int_equal(node_trailing(f->node), 0);
+	fixture_free(f);
+}
+
 TEST(a_request_for_what_is_on_its_way_is_not_answered)
 {
 	struct fixture *f = fixture_trailing(number_addr(1));
