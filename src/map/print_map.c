@@ -237,7 +237,7 @@ static void put_node(struct buf *b, const struct target *t)
 	else
 		buf_fmt(b, " [style=dashed, xlabel=\"%s\"];\n",
 			t->last != NULL && t->last->e == ERR_KEY
-				? err_text(ERR_KEY)
+				? "another key, or overloaded"
 				: why_not(t->last));
 }
 

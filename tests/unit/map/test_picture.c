@@ -162,6 +162,22 @@ TEST(graphviz_gets_each_link_once)
 	picture_free(&p);
 }
 
+TEST(json_and_graphviz_name_another_key)
+{
+	struct picture p;
+	struct shown s = { .picture = &p };
+	struct buf b = { 0 };
+
+	draw(&p);
+	p.peers[2].target.last->e = ERR_KEY;
+	print_map_json(&s, &b);
+	print_map_dot(&s, &b);
+	assert_non_null(strstr(text_of(&b), "\"why\":\"another key\""));
+	assert_non_null(strstr(text_of(&b), "xlabel=\"another key"));
+	buf_free(&b);
+	picture_free(&p);
+}
+
 /* --- traces -------------------------------------------------------------- */
 
 /* Peer `who` has the message since `ms`, as we see it: round trip and age are
