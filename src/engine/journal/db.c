@@ -613,11 +613,22 @@ struct db *db_new(enum db_kind kind, const struct config *_Atomic *config,
 	return d;
 }
 
+/* Returns whether values.db holds everything itself, which a checkpoint has
+ * then synced. */
+static bool is_settled(struct db *d)
+{
+	sqlite3_file *log = db_file(d, true);
+	sqlite3_int64 size;
+
+	return d->kind == DB_VALUES && !d->job.running && log != NULL &&
+	       log->pMethods->xFileSize(log, &size) == SQLITE_OK && size == 0;
+}
+
 void db_free(struct db *d)
 {
 	if (d == NULL)
 		return;
-	if (d->handle != NULL && db_sync_to_close(d))
+	if (d->handle != NULL && (is_settled(d) || db_sync_to_close(d)))
 		checkpoint_on_close(d, true);
 	disconnect(d);
 	buf_free(&d->seeds);

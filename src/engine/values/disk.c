@@ -328,8 +328,9 @@ bool disk_commit(struct values *v, struct bytes records)
 
 /* Follows a periodic sync. The first write to an empty log takes a sync, which
  * a slow disk does in advance. */
-static enum err scrub(struct value_disk *d)
+static enum err scrub(struct values *v)
 {
+	struct value_disk *d = &v->disk;
 	int64_t slow_ms = db_slow_sync_ms(d->file.db);
 	int64_t again_ms = scrub_postpone(&d->scrub, slow_ms, clock_ms());
 	enum err e;
@@ -339,12 +340,25 @@ static enum err scrub(struct value_disk *d)
 		return ERR_OK;
 	}
 	e = db_empty_log(d->file.db);
-	return e == ERR_OK && slow_ms > 0 ? db_touch(d->file.db) : e;
+	if (e == ERR_OK && slow_ms > 0 && !v->closing)
+		e = db_touch(d->file.db);
+	return e;
+}
+
+/* The last sync. Emptying the log syncs it too, so a stop takes two syncs at
+ * most. One that is in progress on the second thread runs beside them. */
+static enum err sync_to_stop(struct values *v)
+{
+	enum err e = db_empty_log(v->disk.file.db);
+
+	if (e == ERR_OK)
+		e = db_sync_end(v->disk.file.db);
+	return note_synced(v, e, v->disk.saved);
 }
 
 /* A slow disk syncs on a second thread, so that local writes go on. It always
  * has a page to write, so that the sync shows whether it is still slow. */
-static enum err begin_sync(struct values *v, bool closing)
+static enum err begin_sync(struct values *v)
 {
 	struct value_disk *d = &v->disk;
 	enum err e;
@@ -352,9 +366,9 @@ static enum err begin_sync(struct values *v, bool closing)
 	d->periodic = clock_ms() >= d->sync_ms;
 	if (d->periodic)
 		d->sync_ms = INT64_MAX;
-	if (closing || db_slow_sync_ms(d->file.db) == 0) {
+	if (db_slow_sync_ms(d->file.db) == 0) {
 		e = sync_saved(v);
-		return e == ERR_OK && d->periodic ? scrub(d) : e;
+		return e == ERR_OK && d->periodic ? scrub(v) : e;
 	}
 	d->syncing = d->saved;
 	v->syncing_ms = clock_ms();
@@ -372,7 +386,7 @@ static enum err collect_sync(struct values *v)
 	if (v->syncing_ms == INT64_MAX || db_is_syncing(d->file.db))
 		return ERR_OK;
 	e = note_synced(v, db_sync_end(d->file.db), d->syncing);
-	return e == ERR_OK && d->periodic ? scrub(d) : e;
+	return e == ERR_OK && d->periodic ? scrub(v) : e;
 }
 
 /* Returns whether a second thread has a sync that has yet to be collected. */
@@ -394,9 +408,11 @@ static enum err maintain(struct values *v, bool closing, bool *at_end)
 
 	if (e == ERR_OK && (hurry || outdated || now_ms >= d->save_ms))
 		e = save_part(v, outdated, at_end);
-	if (e == ERR_OK && (closing || !is_syncing(v)) &&
+	if (e == ERR_OK && closing && *at_end)
+		e = sync_to_stop(v);
+	if (e == ERR_OK && !closing && !is_syncing(v) &&
 	    ((hurry && *at_end) || now_ms >= d->sync_ms))
-		e = begin_sync(v, closing);
+		e = begin_sync(v);
 	if (upkeep)
 		d->upkeep_ms = now_ms + UPKEEP_MS;
 	return e == ERR_OK && upkeep ? db_check(d->file.db) : e;

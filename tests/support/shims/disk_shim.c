@@ -16,6 +16,7 @@
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
  *                   last sync of FILE, so that a test can put them back
  *   disk.trace      receives FILE.undo, the offset and length of each write
+ *   disk.syncs      receives the name of the thread that begins each sync
  *   disk.btrfs      the file system is btrfs. Setting the attribute NOCOW on
  * the directory creates disk.nocow; files inherit it, unless disk.cow exists
  *   disk.stale      the free space is reported as it was at the first look
@@ -43,6 +44,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
@@ -313,6 +315,18 @@ ssize_t write(int fd, const void *buf, size_t n)
 	return written;
 }
 
+static void trace_sync(void)
+{
+	int trace = open("disk.syncs", O_WRONLY | O_APPEND | O_CLOEXEC);
+	char thread[16] = "";
+
+	if (trace < 0)
+		return;
+	prctl(PR_GET_NAME, thread);
+	dprintf(trace, "%s\n", thread);
+	close(trace);
+}
+
 static void delay_sync(const char *path)
 {
 	char stall[PATH_MAX + 1];
@@ -350,6 +364,7 @@ int fsync(int fd)
 
 	if (!undo_path(fd, path))
 		return (int)syscall(SYS_fsync, fd);
+	trace_sync();
 	delay_sync(path);
 	if (call_fails("disk.sync"))
 		return fail_sync(path, fd);

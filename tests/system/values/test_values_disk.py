@@ -230,15 +230,19 @@ def test_a_receipt_names_the_stalled_disk_that_a_hook_waits_for(net):
 
 
 @slow
-def test_a_stop_erases_old_data_on_a_slow_disk(net):
+def test_a_stop_erases_old_data_on_a_slow_disk_with_two_syncs(net):
     host, other = pair(net, faulty_disk=True)
+    syncs = host.directory / "disk.syncs"
     with host.disk("slow", 1100):
         other.succeeds("--put", "a", "secret-1", "--confirm", "--all")
         host.put({"a": "new"})
         assert host.files_with(b"secret-1")
+        syncs.touch()
         host.process.send_signal(signal.SIGTERM)
         assert host.process.wait(60) == 0
     assert host.files_with(b"secret-1") == [] and host.files_with(b"new")
+    # The periodic syncs of the second thread run beside those of the stop.
+    assert len([name for name in syncs.read_text().split() if "sync" not in name]) == 2
 
 
 @slow
