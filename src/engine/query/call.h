@@ -30,7 +30,9 @@ struct replaced {
 	struct plain_text first; /* its key, in the stamps of the request */
 };
 
-/* How far a member is with the file of its first pending key. */
+/* How far a member is with the file of its first pending key. For messages,
+ * `held` and `mark` are the position, from 1, of the first unconfirmed one
+ * after its first and its last answer of the round, and `size` is 0. */
 struct fetched {
 	uint64_t held, size;
 	uint64_t mark; /* changes with each byte that arrives; 0: unknown */

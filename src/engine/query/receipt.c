@@ -21,6 +21,7 @@ struct receipt {
 	/* The first message, or the first write, that is not confirmed: */
 	const struct range *range, *end;
 	uint64_t offset;
+	uint64_t behind; /* messages in the ranges before `range` */
 	struct bytes stamps;
 	bool lacking;  /* the last answer has ended the pass */
 	bool one_each; /* one message in each answer, as before 0.4.0 */
@@ -63,6 +64,7 @@ static void advance(struct receipt *r, const struct range *got)
 			r->offset = got->last + 1 - r->range->first;
 			return;
 		}
+		r->behind += r->range->last + 1 - r->range->first;
 	}
 }
 
@@ -193,6 +195,16 @@ static void take_state(struct receipt *r, const struct msg_view *v,
 	}
 }
 
+/* Notes how far the member is with the messages. A member that is receiving may
+ * have new ones in every answer, and so never give a pending one. */
+static void note_position(struct receipt *r)
+{
+	struct fetched *f = &r->result->fetched;
+
+	f->mark = r->behind + r->offset + 1;
+	f->held = f->held != 0 ? f->held : f->mark;
+}
+
 static void take_view(struct receipt *r, const struct msg_look *look,
 		      const struct msg_view *v)
 {
@@ -207,7 +219,7 @@ static void take_view(struct receipt *r, const struct msg_look *look,
 	out->previous = v->no_daemon ? 0 : v->previous;
 	out->no_daemon =
 		r->caller->states ? j.outcome == OUTCOME_SKIPPED : v->no_daemon;
-	if (j.pending && !r->worst.pending)
+	if (j.pending && !r->worst.pending && !look->names_message)
 		out->fetched = (struct fetched){ v->held, v->size,
 						 v->held + v->received };
 	r->lacking = j.outcome >= OUTCOME_SKIPPED || (j.pending && r->waits);
@@ -222,6 +234,8 @@ static void take_view(struct receipt *r, const struct msg_look *look,
 	} else {
 		take_state(r, v, j);
 	}
+	if (look->names_message)
+		note_position(r);
 }
 
 static bool send_look(struct receipt *r, struct talk *t,

@@ -3,6 +3,9 @@
 #include "core/consumer/replay.h"
 
 #include <string.h>
+#include <sys/param.h>
+
+#define ENVELOPE_BYTES 128 /* of a message on a link, roughly */
 
 void published_add(struct published *p, const struct range *r, bool as_member)
 {
@@ -42,6 +45,25 @@ void published_remove(struct published *p, const struct range *r)
 	buf_free(&p->ranges);
 	p->ranges = kept;
 	mutex_unlock(&p->mu);
+}
+
+void published_weigh(struct published *p, size_t data_bytes)
+{
+	uint64_t bytes = (uint64_t)data_bytes + ENVELOPE_BYTES;
+
+	mutex_lock(&p->mu);
+	p->bytes += bytes;
+	p->largest = MAX(p->largest, bytes);
+	mutex_unlock(&p->mu);
+}
+
+int64_t published_overtime_ms(const struct published *p, int64_t wait_ms,
+			      int64_t ttl_ms)
+{
+	int64_t ms = (int64_t)MIN(p->bytes / REQUEST_BYTES_PER_MS,
+				  REQUEST_OVERTIME_MAX_MS);
+
+	return ttl_ms != 0 ? MIN(ms, MAX(ttl_ms - wait_ms, 0)) : ms;
 }
 
 bool request_selects(const struct request *q, const struct member_record *m)

@@ -7,12 +7,18 @@
 #include "engine/roster/selection.h"
 
 #define REQUEST_ROUND_MS 2000 /* the length of the first rounds of a wait */
+/* 1 Mbit/s. A member that gains messages more slowly does not extend a wait. */
+#define REQUEST_BYTES_PER_MS 125
+#define REQUEST_OVERTIME_MAX_MS 3600000
 
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */
 	struct plain_text data;     /* base64 */
 	const struct range *ranges; /* the messages to confirm */
 	size_t range_count;
+	/* A member that gains them may extend the wait by up to overtime_ms. */
+	int64_t overtime_ms;
+	uint64_t message_bytes; /* of the largest one, on a link */
 	struct bytes stamps;  /* or the writes; see record_add_stamp */
 	struct identity self; /* a run that is not asked */
 	struct selection selection;
@@ -51,10 +57,16 @@ struct published {
 	struct mutex mu; /* a leaf of the lock order */
 	struct buf ranges;
 	struct identity self; /* if it was a member */
+	uint64_t bytes, largest; /* estimates of their sizes on a link */
 };
 
 void published_add(struct published *p, const struct range *r, bool as_member);
 void published_remove(struct published *p, const struct range *r);
+/* Counts the size of a message with that many bytes of data. */
+void published_weigh(struct published *p, size_t data_bytes);
+/* Returns the overtime for their receipts. It ends with the TTL (0: none). */
+int64_t published_overtime_ms(const struct published *p, int64_t wait_ms,
+			      int64_t ttl_ms);
 bool request_selects(const struct request *q, const struct member_record *m);
 /* Appends a member to the text of a group. anywhere: at any address. */
 void request_add_member(struct buf *group, const struct member_record *m,

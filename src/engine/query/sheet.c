@@ -40,6 +40,14 @@ static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
 	return line == NULL || row.line != NULL;
 }
 
+/* Counts the messages that the row's member has gained since that position. */
+static void count_gain(struct sheet *s, const struct sheet_row *r,
+		       uint64_t position)
+{
+	if (!r->settled && r->fetched.mark > position + s->gained)
+		s->gained = r->fetched.mark - position;
+}
+
 static bool read_row(struct sheet *s, char *text)
 {
 	struct sheet_row row = { 0 };
@@ -75,6 +83,7 @@ static bool read_row(struct sheet *s, char *text)
 	row.fetched.size = strtoull(rest, &rest, 10);
 	row.fetched.mark = strtoull(rest, &rest, 10);
 	row.previous = strtoull(rest, NULL, 10);
+	count_gain(s, &row, row.fetched.held);
 	return add_row(s, row, text);
 }
 
@@ -210,6 +219,7 @@ bool sheet_keep_missing(struct sheet *s, const struct request *q,
 
 void sheet_add_receipts(struct sheet *s, struct sheet *round)
 {
+	s->gained = 0;
 	for (size_t i = s->count; i-- > 0;) {
 		struct sheet_row *r = &s->rows[i];
 		bool superseded = false;
@@ -224,6 +234,9 @@ void sheet_add_receipts(struct sheet *s, struct sheet *round)
 				snapshot_by_name(answer, r) == 0;
 			if (answer->lost || !continues(answer, r))
 				continue;
+			count_gain(s, answer,
+				   r->fetched.mark != 0 ? r->fetched.mark
+							: answer->fetched.held);
 			free(r->line);
 			answer->twin = r->twin;
 			*r = *answer;

@@ -43,6 +43,8 @@ struct sheet {
 	size_t count;
 	bool partial, unequal, uncovered;
 	bool progressed; /* a file has, since the rows that it has inherited */
+	uint64_t
+		gained; /* the most messages that an open row has just gained */
 	bool vanished;   /* a machine has become absent since those rows */
 	int list_ms; /* the time that the member list took; 0: none was read */
 	struct buf notes; /* the end of the summary; or why the round failed */

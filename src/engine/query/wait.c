@@ -84,6 +84,8 @@ static enum err run_round(struct wait *w, struct request *q,
 		buf_str(why, err_text(ERR_NOMEM));
 		e = ERR_NOMEM;
 	}
+	if (e == ERR_OK)
+		wait_credit(&w->state, clock_ms(), q, w->sheet.gained);
 	wait_record(&w->state, step, asked_ms, clock_ms(),
 		    e == ERR_OK ? &w->sheet : NULL);
 	q->group = NULL;

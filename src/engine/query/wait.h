@@ -20,8 +20,8 @@ struct wait {
 enum err wait_run(struct wait *w, struct request *q,
 		  const struct round_options *o, struct buf *lines,
 		  struct buf *summary);
-/* Serves any request in this process: it waits for receipts until the deadline,
- * and otherwise runs one round. */
+/* Serves any request in this process: it waits for receipts until the deadline
+ * and any overtime, and otherwise runs one round. */
 enum err wait_serve(const struct request *q, const struct round_options *o,
 		    struct buf *lines, struct buf *summary);
 

@@ -13,6 +13,7 @@
 #define SLOW_LIST_MS 1000 /* beyond this, the members are probably far away */
 #define RELIST_MIN_MS 3500 /* between searches for a lost member */
 #define RELIST_MAX_MS 60000
+#define RATE_MIN_MS 1000 /* over a shorter time, a burst passes for a rate */
 #define MOVE_MS 500 /* a change of address looks like an absence (R28) */
 
 void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
@@ -137,6 +138,18 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 	step.relists = needs_census(w, now_ms, step.everyone,
 				    sheet_judge(s, q) == SHEET_MET, s);
 	return step;
+}
+
+void wait_credit(struct wait_state *w, int64_t now_ms, const struct request *q,
+		 uint64_t gained)
+{
+	int64_t took_ms = now_ms - MAX(w->answered_ms, w->begun_ms);
+	int64_t start_ms = MIN(now_ms, w->begun_ms + q->overtime_ms);
+
+	if (w->wait_ms > 0 &&
+	    gained * q->message_bytes / REQUEST_BYTES_PER_MS >=
+		    (uint64_t)MAX(took_ms, RATE_MIN_MS))
+		w->end_ms = MAX(w->end_ms, start_ms + w->wait_ms);
 }
 
 void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,

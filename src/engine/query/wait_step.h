@@ -45,5 +45,9 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 /* Records the round of that step. s is NULL if it has failed. */
 void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 		 int64_t now_ms, const struct sheet *s);
+/* Restarts --wait if some member has gained that many of the messages in the
+ * round that ends now, unless it crawls. Call it before wait_record. */
+void wait_credit(struct wait_state *w, int64_t now_ms, const struct request *q,
+		 uint64_t gained);
 
 #endif

@@ -224,6 +224,9 @@ int command_confirm(struct options *o, const struct published *sent)
 	struct request q = {
 		.ranges = (const void *)sent->ranges.data,
 		.range_count = sent->ranges.len / sizeof(struct range),
+		.message_bytes = sent->largest,
+		.overtime_ms =
+			published_overtime_ms(sent, o->wait_ms, o->ttl_ms),
 		.self = sent->self,
 	};
 	int64_t ttl_ms =

@@ -312,7 +312,9 @@ static void write_ranges(const struct request *q, struct buf *b)
 			(unsigned long long)first->first,
 			(unsigned long long)r->last);
 	}
-	buf_str(b, "]}");
+	buf_fmt(b, "]" DELEGATION_OVERTIME "%lld,%llu]}",
+		(long long)q->overtime_ms,
+		(unsigned long long)q->message_bytes);
 }
 
 /* Leaves out the flags if there are none, for daemons of 0.3.0. */
@@ -356,7 +358,9 @@ int remote_ask(const struct options *o, const struct request *q,
 	if (path == NULL)
 		return EXIT_UNREACHABLE;
 	write_request(q, &command);
-	fault = call(path, &command, clock_left(q->deadline_ms) + GRACE_MS, &a);
+	fault = call(path, &command,
+		     clock_left(q->deadline_ms) + q->overtime_ms + GRACE_MS,
+		     &a);
 	if (fault != NULL) {
 		buf_fmt(&a.notice, SHEET_LOST "%s: %s", path, fault);
 		a.status = EXIT_UNREACHABLE;

@@ -1,6 +1,7 @@
 /* --send: every line is a message.
  * Split from input.c. */
 #include "base/commands.h"
+#include "engine/query/request.h"
 #include "peer/stdio/arguments.h"
 #include "peer/stdio/input_impl.h"
 #include "io/transport/distance.h"
@@ -95,6 +96,8 @@ static enum err send_lines(struct input *in, const struct line *v, size_t n)
 	if (e == ERR_OK)
 		e = endpoint_send(in->peer->run.endpoint, v, n, &sent);
 	in->unsent += n - sent;
+	for (size_t i = 0; i < sent && in->peer->published != NULL; i++)
+		published_weigh(in->peer->published, v[i].bytes);
 	return e;
 }
 

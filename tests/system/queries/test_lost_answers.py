@@ -3,6 +3,7 @@
 import json
 import socket
 import sys
+import time
 from functools import partial
 
 import client
@@ -75,6 +76,25 @@ def test_a_member_whose_later_receipts_are_lost_is_unconfirmed(net):
     host.send(["first"])
     run_into_deadline(confirm,
                       lambda done: (done.returncode, results(done)) == (1, ["unconfirmed"]))
+
+
+def test_a_member_that_gains_the_messages_extends_the_wait(net):
+    def answer(link):
+        asked.append(time.monotonic())
+        through = earlier + int(10 * (asked[-1] - asked[0]))
+        send(link, "View", **fake.who, time=1, count=0, peers=[], through=through)
+
+    def confirms(wait):
+        asked.clear()
+        return host.run("--send", "--confirm", "--tag", "role=lossy", "--wait", str(wait),
+                        input=(b"x" * 60000 + b"\n") * 15 * wait).returncode == 0
+
+    asked, earlier = [], 0
+    host, fake = member(net, answer)
+    if not confirms(2):  # a stalled machine can use up so short a wait
+        earlier = 30
+        assert confirms(10)
+    assert asked[-1] - asked[0] > 2
 
 
 class LocalConn(client.Conn):

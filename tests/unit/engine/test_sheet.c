@@ -233,6 +233,34 @@ TEST(only_new_bytes_are_progress)
 	sheet_free(&last);
 }
 
+TEST(only_an_open_row_gains_messages)
+{
+#define LACKS(first, last) "unconfirmed\t0 0 0 " #first " 0 " #last
+	static const struct {
+		const char *round;
+		uint64_t gained;
+	} rows[] = {
+		{ ALL LACKS(5, 9) A LACKS(100, 130) B, 30 },
+		{ ALL LACKS(5, 9) A LACKS(130, 130) B, 0 },
+		{ ALL LACKS(20, 29) A LACKS(131, 132) B, 20 },
+		{ ALL "unreachable\t0" A LACKS(1, 1) B_AGAIN, 0 },
+		{ ALL LACKS(36, 36) A LACKS(1, 1) B_AGAIN, 7 },
+		{ ALL "ok\t1 0 0 40 0 900" A LACKS(1, 1) B_AGAIN, 0 },
+	};
+	struct sheet s = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct sheet round = { 0 };
+
+		assert_true(parse(i == 0 ? &s : &round, rows[i].round));
+		if (i > 0)
+			sheet_add_receipts(&s, &round);
+		assert_int_equal(s.gained, rows[i].gained);
+		sheet_free(&round);
+	}
+	sheet_free(&s);
+}
+
 TEST(other_text_is_no_sheet)
 {
 	const char *texts[] = { "", "applied\t1" A, GOOD "failed\t1\t1\n",

@@ -332,6 +332,52 @@ TEST(the_list_before_the_write_counts_and_progress_restarts_the_wait)
 	}
 }
 
+TEST(gained_messages_restart_the_wait_unless_the_member_crawls)
+{
+	static const struct {
+		int answered_ms, now_ms, gained, overtime_ms, end_ms;
+	} rows[] = {
+		{ 0, 2000, 0, 60000, 10000 },
+		{ 0, 2000, 249, 60000, 10000 },
+		{ 0, 2000, 250, 60000, 12000 },
+		{ 8000, 10000, 250, 60000, 20000 },
+		{ 2000, 10000, 999, 60000, 10000 },
+		{ 9950, 10000, 100, 60000, 10000 }, /* a burst */
+		{ 8000, 10000, 9000, 3000, 13000 },
+		{ 8000, 10000, 9000, 0, 10000 }, /* the call of a program */
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct request q = { .overtime_ms = rows[i].overtime_ms,
+				     .message_bytes = 1000 };
+		struct wait_state w = { ROUND(1, 0, rows[i].answered_ms) };
+
+		wait_begin(&w, T0, 10000, 0);
+		wait_credit(&w, T0 + rows[i].now_ms, &q,
+			    (uint64_t)rows[i].gained);
+		assert_int_equal(w.end_ms, T0 + rows[i].end_ms);
+	}
+}
+
+TEST(overtime_suffices_for_all_messages_and_ends_with_the_ttl)
+{
+	static const int rows[][3] = {
+		/* bytes, TTL, overtime */
+		{ 20000000, 0, 160000 },
+		{ 20000000, 30000, 20000 },
+		{ 20000000, 5000, 0 },
+		{ 1000, 30000, 8 },
+		{ 2000000000, 0, REQUEST_OVERTIME_MAX_MS }
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct published p = { .bytes = (uint64_t)rows[i][0] };
+
+		assert_int_equal(published_overtime_ms(&p, 10000, rows[i][1]),
+				 rows[i][2]);
+	}
+}
+
 /* Runs a whole wait on a virtual clock, and returns its duration. A census
  * takes five round trips, and a question four. */
 static int64_t run(enum kind kind, const char *members, int wait_ms, int rtt_ms)
