@@ -29,6 +29,7 @@ struct batch {
 	char key[SIGN_KEY_TEXT + 1]; /* their verified signer, or "" */
 	bool signs_topics;           /* they also have signature2 */
 	bool expires;                /* some of the Messages may have a TTL */
+	bool awaited;                /* its publisher may ask for receipts */
 	struct identity run;         /* of Messages; unused for other types */
 	uint64_t first;      /* seq of the first Message */
 	uint8_t *bytes;            /* the frames */

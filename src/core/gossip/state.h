@@ -78,7 +78,8 @@ struct trail {
 	} oldest;                       /* that the neighbor lacks */
 	uint64_t sent;                  /* of the last EV_SLOW */
 	uint64_t moved, fetched, credited; /* bytes of progress */
-	uint64_t expiring; /* the place of the last deferred message with a TTL */
+	uint64_t urgent;   /* the place of the last urgent message that it lacks */
+	uint64_t passed;   /* bytes sent ahead since the link last drained */
 	uint64_t bypassed; /* new bytes for which the link is not eager */
 	int64_t begun_ms, progress_ms, credited_ms;
 	struct trail_pace {

@@ -255,6 +255,10 @@ void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
 			break;
 		k->sent = true; /* a write that fails may still take effect */
 		stored = stored || put_question(k);
+		/* A repeated check that the deadline cut short is no failure. */
+		if (!stored && k->was_stored && clock_ms() >= deadline_ms)
+			break;
+		k->was_stored |= stored && k->question.kind == QUESTION_CHECK;
 		if (k->question.kind == QUESTION_CHECK && stored &&
 		    inquiry == NULL &&
 		    clock_left(end_ms) <= MIN(patience_ms / 2, INQUIRY_MS))

@@ -23,6 +23,7 @@ struct asking {
 	struct question question;
 	struct buf text;     /* of the question */
 	bool sent;           /* that may have left this machine */
+	bool was_stored;     /* some check was */
 	bool unusable;       /* the last call of the daemon has failed */
 	int64_t deadline_ms; /* of the last ask_await */
 };

@@ -119,6 +119,7 @@ static enum err hand_in(struct member *me, const struct proxy *proxy,
 	uint64_t journal = journal_id(me->journal);
 	enum err e = ERR_REFUSED;
 
+	b->awaited = proxy != NULL && proxy->ids != NULL;
 	if (!tell(proxy, &numbers, journal))
 		return e;
 	if (journal == 0 || defers)

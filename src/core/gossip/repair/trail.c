@@ -15,6 +15,7 @@
 
 #define LAGS_MAX 1024     /* further runs are queued on the link as usual */
 #define PUMP_BYTES 262144 /* sent each time that the link has drained */
+#define PASS_BYTES 65536  /* may pass the lag in that time */
 #define CREDIT_WAITS 3    /* the most credit, and debt, in forward_wait */
 #define LEAST_MS 1000     /* that a link trails */
 #define STOPPED_MS 500    /* see add_credit */
@@ -71,16 +72,21 @@ static bool is_far(const struct store *store, const struct stored *e,
 	return filled_since(store, point_of(e)) > store->bytes_max / parts;
 }
 
-static bool lacks_expiring(const struct trail *t)
+/* A TTL, or the timeout of a program's receipt, could end during a long lag. */
+static bool is_urgent(const struct slice *v)
 {
-	return t->oldest.place <= t->expiring;
+	return v->batch->expires || v->batch->awaited;
 }
 
-/* Messages with a TTL get hardly any lead, because they would expire. */
+static bool lacks_urgent(const struct trail *t)
+{
+	return t->oldest.place <= t->urgent;
+}
+
 static bool exceeds_lead(const struct store *store, const struct trail *t)
 {
 	uint64_t lead =
-		lacks_expiring(t) ? 2 * PUMP_BYTES : store->bytes_max / 8 * 3;
+		lacks_urgent(t) ? 2 * PUMP_BYTES : store->bytes_max / 8 * 3;
 
 	return t->n > 0 && filled_since(store, t->oldest) > lead;
 }
@@ -233,7 +239,7 @@ static enum trail_rate rate_for(const struct step *s, uint8_t slot,
 		return PACE_ANY;
 	if (!is_only_source(&s->g->store, t))
 		return PACE_FAST;
-	return relayed && !lacks_expiring(t) ? PACE_FAST : PACE_ANY;
+	return relayed && !lacks_urgent(t) ? PACE_FAST : PACE_ANY;
 }
 
 int64_t trail_hold_ms(const struct step *s, link_set links, bool forwards)
@@ -310,22 +316,25 @@ void trail_on_slow(struct step *s, uint8_t slot, uint64_t sent)
 	trail_update(s, slot);
 }
 
-/* Sends a few messages on another topic at once, so that an alarm does not wait
- * behind a burst. They are flagged as a recovery, or the neighbor would take
- * them for the stream's position. Returns whether it did. */
+/* Sends a few messages at once if they are urgent or on another topic, so that
+ * an alarm does not wait behind a burst. They are flagged as a recovery, or the
+ * neighbor would take them for the stream's position. Returns whether it did.
+ */
 static bool pass_lag(struct step *s, uint8_t slot, struct lag *l,
 		     const struct origin *r, const struct slice *v)
 {
+	struct trail *t = &s->g->links[slot].trail;
 	const struct stored *e = store_find(r, v->first);
 	const struct stored *burst = next_stored(l, r);
 	struct plain_text a, b;
 
 	if (e == NULL || burst == NULL || v->first <= l->next ||
-	    slice_body_bytes(v) > BULKY_BYTES)
+	    slice_body_bytes(v) > BULKY_BYTES || t->passed > PASS_BYTES)
 		return false;
 	a = batch_topic(v->batch, v->first);
 	b = batch_topic(burst->v.batch, l->next);
-	if (a.n == b.n && memcmp(a.at, b.at, a.n) == 0)
+	if (a.n == b.n && memcmp(a.at, b.at, a.n) == 0 &&
+	    (!is_urgent(v) || lacks_urgent(t)))
 		return false;
 	if (l->passed.last < l->next)
 		l->holes = 0;
@@ -336,6 +345,7 @@ static bool pass_lag(struct step *s, uint8_t slot, struct lag *l,
 		l->passed.first = v->first;
 	}
 	l->passed.last = v->last;
+	t->passed += slice_body_bytes(v);
 	gossip_send(s, link_bit(slot), v, FRAME_RECOVERY, e->came.hops);
 	return true;
 }
@@ -352,8 +362,8 @@ static bool defer(struct step *s, uint8_t slot, const struct origin *r,
 		l = add_lag(s, t, r, v->first);
 	if (l == NULL)
 		return false;
-	if (!pass_lag(s, slot, l, r, v) && v->batch->expires)
-		t->expiring = s->g->store.arrived;
+	if (!pass_lag(s, slot, l, r, v) && is_urgent(v))
+		t->urgent = s->g->store.arrived;
 	if (!l->fetches)
 		gossip_watch(s, slot);
 	return true;
@@ -372,10 +382,13 @@ link_set trail_defer(struct step *s, const struct origin *r,
 		charge(s, t, store_size(v));
 		if (t->n == 0)
 			t->bypassed = 0;
-		if ((eager & link_bit(i)) == 0)
-			t->bypassed += store_size(v);
-		else if (defer(s, i, r, v))
-			deferred |= link_bit(i);
+		if ((eager & link_bit(i)) != 0) {
+			deferred |= defer(s, i, r, v) ? link_bit(i) : 0;
+			continue;
+		}
+		t->bypassed += store_size(v);
+		if (is_urgent(v) && find_lag(t, &r->id) != NULL)
+			t->urgent = s->g->store.arrived;
 	}
 	return deferred;
 }
@@ -453,6 +466,7 @@ void trail_on_drained(struct step *s, uint8_t slot)
 		trail_end(s, slot);
 		return;
 	}
+	t->passed = 0;
 	trail_update(s, slot);
 	if (f->answers.n > 0)
 		return; /* the neighbor lacks those first */

@@ -210,9 +210,42 @@ TEST(passing_leaves_the_neighbor_a_limited_number_of_holes)
 		hear_alarm(f, "");
 		hear_alarm(f, "alarm");
 		passed += sent_count(f, SLOW);
+		f->node->g.links[SLOW].trail.passed = 0; /* it has drained */
 	}
 	assert_int_equal(passed, RANGES_SPANS_MAX / 4);
 	fixture_free(f);
+}
+
+TEST(a_burst_of_small_messages_does_not_pass)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+
+	stream_to(f, LEAD_BYTES / 2);
+	for (int i = 0; i < 2000; i++)
+		hear_alarm(f, "alarm");
+	assert_int_equal(sent_count(f, SLOW), 0);
+	link_event(f, SLOW, EV_DRAINED);
+	hear_alarm(f, "alarm");
+	assert_int_equal(sent_count(f, SLOW), 1);
+	fixture_free(f);
+}
+
+TEST(an_urgent_message_passes_only_a_burst_that_is_not)
+{
+	for (int urgent_burst = 0; urgent_burst < 2; urgent_burst++) {
+		struct fixture *f = fixture_trailing(number_addr(1));
+		struct identity from = other_run(1);
+
+		for (int i = 0; i < 2; i++) {
+			struct letter l = letter_new(&from, ++newest, "text");
+
+			l.batch->awaited = urgent_burst || i == 1;
+			hear_letter(f, 0, &l);
+			letter_free(&l);
+		}
+		assert_int_equal(sent_count(f, SLOW), !urgent_burst);
+		fixture_free(f);
+	}
 }
 
 TEST(messages_with_a_ttl_get_hardly_any_lead)
