@@ -50,6 +50,11 @@ enum err {
 #define MUST_CHECK __attribute__((warn_unused_result))
 #define PRINTF_LIKE(fmt, args) __attribute__((format(printf, fmt, args)))
 
+/* Ends a message about a refused key, because these look the same. */
+#define OR_FILTER                                                         \
+	"; or the seed is out of threads or descriptors, or a filter in " \
+	"this network closes the connection"
+
 /* A short English text, never NULL, in static storage. */
 const char *err_text(enum err e);
 

@@ -538,3 +538,17 @@ void check_quiet(struct sim *s)
 	for (uint32_t i = 0; i < s->options.seeds; i++)
 		check_forgotten(s, i);
 }
+
+link_set check_congested(const struct sim *s, uint32_t peer)
+{
+	return s->peers.v[peer].node->g.behind;
+}
+
+uint8_t check_parent(const struct sim *s, uint32_t peer,
+		     const struct identity *run)
+{
+	const struct origin *r =
+		origins_find(&s->peers.v[peer].node->g.origins, run);
+
+	return r != NULL ? r->parent : LINK_NONE;
+}

@@ -63,6 +63,10 @@ bool check_all_leave(const struct sim *s);
 /* Nobody wants anything any more. */
 bool check_idle(const struct sim *s);
 bool check_announcing(const struct sim *s); /* a Have is due at some peer */
+link_set check_congested(const struct sim *s, uint32_t peer);
+/* Returns the link that brings the peer that run, or LINK_NONE. */
+uint8_t check_parent(const struct sim *s, uint32_t peer,
+		     const struct identity *run);
 /* When everybody has joined: I7. */
 void check_after_join(struct sim *s);
 /* When all is quiet: I2, I4, I5, I8, I9, and R10: no gap in silence. */

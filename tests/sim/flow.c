@@ -1,6 +1,5 @@
 #include "sim/flow.h"
 
-#include "core/node_parts.h"
 #include "sim/sim.h"
 
 #include <sys/param.h>
@@ -20,7 +19,7 @@ static const struct node *node_of(const struct sim *s, const struct waiter *w)
 /* Returns the links that are up and not congested. */
 static link_set usable(const struct sim *s, const struct waiter *w)
 {
-	return (link_set)(s->peers.v[w->peer].links & ~node_of(s, w)->g.behind);
+	return (link_set)(s->peers.v[w->peer].links & ~check_congested(s, w->peer));
 }
 
 static uint64_t high_of(const struct sim *s, const struct waiter *w,

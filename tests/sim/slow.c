@@ -1,6 +1,5 @@
 #include "sim/slow.h"
 
-#include "core/node_parts.h"
 #include "sim/sim.h"
 
 #include <sys/param.h>
@@ -46,10 +45,8 @@ static uint32_t parent_of(const struct sim *s, uint32_t peer)
 {
 	struct identity run =
 		peers_identity(&s->peers.v[s->traffic.publishers[0]]);
-	const struct origin *r =
-		origins_find(&s->peers.v[peer].node->g.origins, &run);
 
-	return r != NULL ? neighbor_at(s, peer, r->parent) : NOBODY;
+	return neighbor_at(s, peer, check_parent(s, peer, &run));
 }
 
 static uint32_t count_children(const struct sim *s, uint32_t peer)

@@ -5,7 +5,6 @@
 #include "deploy/pure/key_state.h"
 #include "deploy/root/child.h"
 #include "deploy/root/fetch.h"
-#include "io/transport/seed_talk.h"
 
 #include <sys/stat.h>
 

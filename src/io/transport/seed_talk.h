@@ -7,11 +7,6 @@
 #include "io/transport/talk.h"
 #include "wire/message.h"
 
-/* Ends a message about a refused key, because these look the same. */
-#define OR_FILTER                                                         \
-	"; or the seed is out of threads or descriptors, or a filter in " \
-	"this network closes the connection"
-
 /* As whom and from where a seed is asked. */
 struct asker {
 	const struct greeting *greeting;
