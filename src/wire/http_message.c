@@ -9,6 +9,8 @@
 
 #define FROM "Seedpeer-From"
 #define KEY "Seedpeer-Key"
+#define WITHIN "Seedpeer-Within-Ms"
+#define NO_CANCEL "Seedpeer-No-Cancel"
 #define LENGTH "Content-Length"
 
 static bool is_blank(char c)
@@ -57,6 +59,11 @@ static bool read_header(struct plain_text line, struct http_message *m)
 		m->from = value;
 	if (ascii_casecmp(name, KEY) == 0)
 		m->key = value;
+	if (ascii_casecmp(name, NO_CANCEL) == 0)
+		m->time.no_cancel = true;
+	if (ascii_casecmp(name, WITHIN) == 0)
+		(void)!decimal_read(value.at, value.n, INT32_MAX,
+				    &m->time.within_ms);
 	if (ascii_casecmp(name, "Transfer-Encoding") == 0) {
 		m->chunked = value.n == strlen("chunked") &&
 			     ascii_ncasecmp(value.at, "chunked", value.n) == 0;
@@ -64,7 +71,8 @@ static bool read_header(struct plain_text line, struct http_message *m)
 	}
 	if (ascii_casecmp(name, LENGTH) != 0)
 		return true;
-	if (!decimal_read(value.at, value.n, SIZE_MAX / 2, &length))
+	if (!decimal_read(value.at, value.n, SIZE_MAX / 2, &length) ||
+	    (m->body_bytes != HTTP_MESSAGE_OPEN && m->body_bytes != length))
 		return false;
 	m->body_bytes = (size_t)length;
 	return true;
@@ -86,7 +94,8 @@ enum err http_message_parse(const char *text, size_t n, struct http_message *m)
 		line = trim(text + at, end);
 		at = (size_t)(end + 1 - text);
 		if (is_first || line.n > 0) {
-			if (!(is_first ? read_first_line : read_header)(line, m))
+			if (!(is_first ? read_first_line : read_header)(line,
+									m))
 				return ERR_SYNTAX;
 		} else if (m->status / 100 == 1) {
 			*m = empty;
@@ -157,12 +166,15 @@ static void add_body(struct buf *out, struct bytes data)
 }
 
 void http_message_add_query(struct buf *out, const char *name, const char *from,
-			    const char *key, struct bytes data)
+			    const char *key, struct http_time time,
+			    struct bytes data)
 {
 	buf_fmt(out,
 		"POST /%s HTTP/1.1\r\nHost: localhost\r\n"
-		"Connection: close\r\n" FROM ": %s\r\n",
-		name, from);
+		"Connection: close\r\n" FROM ": %s\r\n" WITHIN ": %llu\r\n",
+		name, from, (unsigned long long)time.within_ms);
+	if (time.no_cancel)
+		buf_str(out, NO_CANCEL ": yes\r\n");
 	if (*key != '\0')
 		buf_fmt(out, KEY ": %s\r\n", key);
 	add_body(out, data);

@@ -11,12 +11,18 @@
 /* How the library begins a failure. Its program has chosen no HTTP status. */
 #define HTTP_MESSAGE_FAILED "HTTP/1.0 500 Failed\r\n"
 
+struct http_time {
+	uint64_t within_ms; /* until the asker leaves; 0: unknown */
+	bool no_cancel;
+};
+
 /* The texts point into the message. */
 struct http_message {
 	size_t head_bytes, body_bytes;
 	unsigned status; /* 0 in a request */
 	bool chunked;    /* overrides body_bytes */
 	struct plain_text from, key;
+	struct http_time time;
 };
 
 struct http_chunks {
@@ -34,7 +40,8 @@ enum err MUST_CHECK http_message_parse(const char *text, size_t n,
  * whatever trailers follow; ERR_SYNTAX. */
 enum err MUST_CHECK http_chunks_decode(struct http_chunks *c, struct buf *b);
 void http_message_add_query(struct buf *out, const char *name, const char *from,
-			    const char *key, struct bytes data);
+			    const char *key, struct http_time time,
+			    struct bytes data);
 void http_message_add_answer(struct buf *out, bool ok, struct bytes data);
 
 #endif

@@ -139,8 +139,6 @@ struct member {
 	struct addr bound;     /* where it listens, */
 	bool moved;            /* and not where it was told to */
 	atomic_uint queries;   /* programs that run for a Query */
-	/* Queries that wait for a running program, by entry of [queries]. */
-	atomic_uint socket_queries[CONFIG_QUERIES_MAX];
 	bool opened;
 	bool is_daemon, standby, transient;
 	atomic_bool had_keeper; /* as a neighbor, in this or an earlier run */

@@ -6,8 +6,6 @@
 #include "io/os/spawn.h"
 #include "wire/http_message.h"
 
-#define QUERY_SOCKET_MAX 64 /* queries of one name that wait for an answer */
-
 /* When to stop waiting. */
 struct socket_limits {
 	int64_t deadline_ms;

@@ -59,6 +59,7 @@
  *   published.mu  the messages that --confirm asks for   -
  *   senders.mu    the senders that threads are using     -
  *   places.mu     the calls that the daemon is serving   -
+ *   turns.mu      the queries that wait for a program    -
  *   kept.mu       the last member list; kept connections -
  *   route.mu      whether a program is client or member  client.mu
  *   input.mu      who reads a local client's socket      client.mu, and those

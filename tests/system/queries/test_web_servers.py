@@ -2,6 +2,7 @@
 tests/soak/soak_web_servers.py."""
 
 import contextlib
+import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
@@ -10,6 +11,8 @@ from journal_host import JournalHost
 from web_office import CUT, office  # noqa: F401
 
 OK = b"HTTP/1.1 200 OK\r\n"
+EMPTY = b"HTTP/1.1 204 No Content\r\n"
+BAD_HEADER = "the program gave no valid answer: bad HTTP header\n"
 CHUNKS = b"Transfer-Encoding: Chunked\r\n\r\n"
 TEA = b"2;a=b\r\nte\r\n1\r\na\r\n0\r\nSum: 1\r\n\r\n"
 FULL = 65536
@@ -18,17 +21,22 @@ WHILE_OPEN = [
     (OK + CHUNKS + TEA, "tea", "", False),
     (OK + b"Content-Length: 1\r\n" + CHUNKS + TEA, "tea", "", False),
     (b"HTTP/1.1 100 Continue\r\n\r\n" + OK + b"Content-Length: 3\r\n\r\ntea", "tea", "", False),
-    (b"HTTP/1.1 204 No Content\r\nContent-Length: 3\r\n\r\ntea", "tea", "", False),
+    (EMPTY + b"Content-Length: 3\r\n\r\ntea", "tea", "", False),
+    (EMPTY + b"Content-Length: 3\r\n\r\n", "", "", False),
+    (EMPTY + CHUNKS + b"3\r\ntea\r\n", "tea", "", False),
+    (b"HTTP/1.1 304 Not Modified\r\n\r\n", "", "HTTP status 304\n", False),
+    (OK + b"Content-Length: 3\r\nContent-Length: 2\r\n\r\ntea", "", BAD_HEADER, False),
     (b"HTTP/1.1 404 Not Found\r\n" + CHUNKS + TEA, "tea", "HTTP status 404\n", False),
     (OK + CHUNKS + b"1\r\nx\r\n" * FULL + b"0\r\n\r\n", "x" * FULL, "", False),
     (OK + CHUNKS + b"ffffffff\r\n" + b"x" * (FULL + 1), "x" * FULL, "", True),
     (OK + CHUNKS + b"tea\r\n", "", "the program's answer has a malformed chunk\n", False),
-    (b"HTTP/1.1 102 Busy\r\n\r\n" * 1000, "",
-     "the program gave no valid answer: bad HTTP header\n", False),
+    (b"HTTP/1.1 102 Busy\r\n\r\n" * 1000, "", BAD_HEADER, False),
 ]
 THEN_CLOSED = [
     (b"", "", "the program gave no answer\n", False),
     (OK, "", CUT, False),
+    (EMPTY, "", CUT, False),
+    (EMPTY + b"Content-Length: 4\r\n\r\ntea", "tea", "", False),
     (OK + b"Content-Length: 4\r\n\r\ntea", "", CUT, False),
     (OK + CHUNKS + b"3\r\ntea\r\n", "", CUT, False),
     (OK + CHUNKS + b"ffffffff\r\n" + b"x" * FULL, "", CUT, False),
@@ -50,6 +58,7 @@ def test_only_a_whole_answer_is_ok_and_a_failure_names_its_cause(office):  # noq
                 request = link.recv(1000)
                 assert request.startswith(b"POST /price HTTP/1.1\r\n")
                 assert b"\r\nConnection: close\r\n" in request
+                assert re.search(rb"\r\nSeedpeer-Within-Ms: [1-9][0-9]*\r\n", request)
                 with contextlib.suppress(ConnectionError):  # the daemon may have read enough
                     link.sendall(answer)
                 if row in THEN_CLOSED:

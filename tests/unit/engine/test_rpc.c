@@ -219,6 +219,10 @@ TEST(the_heads_of_answers)
 		{ "HTTP/1.0 200 OK\r\nServer: x\r\n", ERR_NOT_FOUND, 0, 0 },
 		{ "HTTP/1.0 2000\r\n\r\n", ERR_SYNTAX, 0, 0 },
 		{ "HTTP/1.0 000\r\n\r\n", ERR_SYNTAX, 0, 0 },
+		{ "HTTP/1.0 200\nContent-Length: 3\nContent-Length: 3\n\n",
+		  ERR_OK, 200, 3 },
+		{ "HTTP/1.0 200\nContent-Length: 3\nContent-Length: 0\n\n",
+		  ERR_SYNTAX, 0, 0 },
 		{ "250\n", ERR_SYNTAX, 0, 0 },
 		{ "HTTP/1.0 200\nContent-Length: -1\n\n", ERR_SYNTAX, 0, 0 },
 		{ "HTTP/1.1 200\nTransfer-Encoding: gzip, chunked\n\n",
@@ -310,11 +314,12 @@ TEST(the_data_of_a_query_cannot_pose_as_a_header)
 	struct buf b = { 0 };
 
 	http_message_add_query(
-		&b, "price", "192.0.2.7:1", "",
+		&b, "price", "192.0.2.7:1", "", (struct http_time){ 1500, true },
 		(struct bytes){ (const uint8_t *)data, strlen(data) });
 	assert_int_equal(http_message_parse(b.data, b.len, &m), ERR_OK);
 	assert_true(is_same_word("192.0.2.7:1", m.from.at, m.from.n));
 	assert_int_equal(m.key.n, 0);
+	assert_true(m.time.within_ms == 1500 && m.time.no_cancel);
 	assert_int_equal(m.body_bytes, strlen(data));
 	assert_string_equal(buf_said(&b) + m.head_bytes, data);
 	buf_free(&b);

@@ -1,0 +1,108 @@
+#include "engine/member/query_queue.h"
+
+#include "config/config.h"
+#include "core/query_wait.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/os/descriptors.h"
+#include "io/os/thread.h"
+
+#include <sys/param.h>
+#include <utlist.h>
+
+#define PLACES 64        /* for each name */
+#define WAITING_MAX 1024 /* for all names */
+#define CHECK_MS 250     /* between the decisions about a waiting query */
+
+struct waiter {
+	struct cond turn;
+	unsigned ticket;
+	struct waiter *next;
+};
+
+struct queue {
+	struct answer_pace pace;
+	unsigned taken, waiting, tickets;
+	struct waiter *waiters;
+};
+
+/* A process has only one daemon. */
+static struct mutex turns_mu = { PTHREAD_MUTEX_INITIALIZER };
+static struct queue queues[CONFIG_QUERIES_MAX];
+static unsigned all_waiting;
+
+static void wake_first(struct queue *q) NEEDS(turns_mu)
+{
+	if (q->waiters != NULL && q->taken < PLACES)
+		cond_signal(&q->waiters->turn);
+}
+
+static bool await_turn(struct queue *q, struct waiter *w,
+		       struct socket_limits limits) NEEDS(turns_mu)
+{
+	for (;;) {
+		/* Too high if queries in between have given up. */
+		unsigned ahead =
+			MIN(w->ticket - q->waiters->ticket, q->waiting - 1);
+		int64_t now_ms = clock_ms();
+		int64_t pause_ms = (limits.deadline_ms - now_ms) / 4 + 1;
+
+		if (!query_may_wait(&q->pace, q->taken + ahead + 1, now_ms,
+				    limits.deadline_ms) ||
+		    sock_is_readable(limits.stop_fd))
+			return false;
+		if (q->waiters == w && q->taken < PLACES)
+			return true;
+		(void)cond_wait_until(&w->turn, &turns_mu,
+				      now_ms + MIN(pause_ms, CHECK_MS));
+	}
+}
+
+static bool wait_in_line(struct queue *q, struct socket_limits limits)
+	NEEDS(turns_mu)
+{
+	struct waiter w = { .ticket = q->tickets++ };
+	bool has_turn;
+
+	cond_init(&w.turn);
+	LL_APPEND(q->waiters, &w);
+	q->waiting++;
+	all_waiting++;
+	has_turn = await_turn(q, &w, limits);
+	all_waiting--;
+	q->waiting--;
+	LL_DELETE(q->waiters, &w);
+	cond_destroy(&w.turn);
+	q->tickets -= q->tickets == w.ticket + 1; /* the last leaves no gap */
+	return has_turn;
+}
+
+bool query_queue_enter(size_t entry, struct socket_limits limits)
+{
+	struct queue *q = &queues[entry];
+	bool entered;
+
+	mutex_lock(&turns_mu);
+	if (q->taken == 0 && q->waiting == 0)
+		answer_pace_resume(&q->pace, clock_ms());
+	entered = (q->taken < PLACES && q->waiting == 0) ||
+		  (all_waiting < WAITING_MAX &&
+		   descriptor_is_within(limits.stop_fd, SHARE_IDLE) &&
+		   wait_in_line(q, limits));
+	q->taken += entered;
+	wake_first(q);
+	mutex_unlock(&turns_mu);
+	return entered;
+}
+
+void query_queue_leave(size_t entry, bool answered)
+{
+	struct queue *q = &queues[entry];
+
+	mutex_lock(&turns_mu);
+	if (answered)
+		answer_pace_note(&q->pace, clock_ms());
+	q->taken--;
+	wake_first(q);
+	mutex_unlock(&turns_mu);
+}
