@@ -20,6 +20,7 @@
  * tell, so the survey often comes to one that is down. */
 #define PORT_HEAD_START_MS 20
 #define PORT_WAIT_MS 1000
+#define LOOKUP_CHECK_MS 5
 #define RETEST_MS 1000 /* between attempts of reach_retest; it doubles */
 #define RETEST_MAX_MS 30000
 #define WITNESSES_MAX (CONFIG_SEEDS_MAX + LINK_SLOTS)
@@ -191,7 +192,7 @@ static void ask_witnesses(struct survey *s, int64_t head_start_ms,
 		s->turn_ms = clock_ms() + head_start_ms;
 		if (i + 1 == n || s->turn_ms > end_ms)
 			s->turn_ms = end_ms;
-		(void)pool_wait(pool, is_turn_over, s);
+		(void)pool_wait_until(pool, s->turn_ms, is_turn_over, s);
 	}
 	pool_join(pool);
 }
@@ -241,7 +242,7 @@ static void report_lookups(struct survey *s, int64_t end_ms, struct buf *b)
 
 	while ((e = test_names(s, own)) == ERR_TIMEOUT && clock_ms() < end_ms &&
 	       !o->is_ending(o->ctx))
-		poll(NULL, 0, POOL_ASK_MS);
+		poll(NULL, 0, LOOKUP_CHECK_MS);
 	/* A seed that has moved may not have been asked yet. */
 	for (size_t i = 0; i < s->config->seed_count && e != ERR_OK &&
 			   clock_ms() < end_ms && !o->is_ending(o->ctx); i++) {

@@ -31,7 +31,6 @@ struct search {
 	struct member_record dialed;
 	struct pool *pool;
 	struct call *_Atomic call;
-	int64_t until_ms; /* of the current wait for the dial */
 };
 
 bool direct_applies(const struct request *q)
@@ -81,8 +80,10 @@ static bool is_found(const struct search *s)
 				s->options->snapshot.config->peer.network);
 }
 
-static bool is_cancelled(const struct search *s)
+static bool is_cancelled(void *search)
 {
+	const struct search *s = search;
+
 	return s->options->snapshot.cancelled(s->options->snapshot.ctx);
 }
 
@@ -91,18 +92,11 @@ static bool ends_census(void *search)
 	return is_found(search) || is_cancelled(search);
 }
 
-static bool ends_wait(void *search)
-{
-	const struct search *s = search;
-
-	return clock_ms() >= s->until_ms || is_cancelled(s);
-}
-
 static void await_dial(struct search *s, int64_t until_ms)
 {
-	s->until_ms = MIN(until_ms, s->request.deadline_ms);
+	until_ms = MIN(until_ms, s->request.deadline_ms);
 	if (s->pool != NULL)
-		(void)pool_wait(s->pool, ends_wait, s);
+		(void)pool_wait_until(s->pool, until_ms, is_cancelled, s);
 }
 
 /* Takes a kept connection, or begins to dial. The dial's head start leaves a

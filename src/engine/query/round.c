@@ -12,8 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CALLS_MAX 512 /* half of the usual limit of descriptors */
-#define POLL_MS 10
+#define CALLS_MAX 512  /* half of the usual limit of descriptors */
 #define GLANCE_MS 1000 /* to learn whether a member is a pipeline */
 
 static int64_t glance_ms(void)
@@ -282,21 +281,17 @@ static void show_progress(const struct round *r, struct buf *lines)
 				     text);
 }
 
-static bool has_passed(void *time_ms)
-{
-	return clock_ms() >= *(const int64_t *)time_ms;
-}
-
 static void collect(struct round *r, struct buf *lines)
 {
 	const struct round_options *o = r->options;
+	int64_t began_ms = clock_ms();
 
 	if (r->caller.request->sheet)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
 	for (size_t shown = SIZE_MAX; r->done < r->total; shown = r->done) {
-		(void)pool_wait(r->pool, has_passed,
-				&(int64_t){ clock_ms() + POLL_MS });
+		(void)pool_wait_until(r->pool, clock_next_check(began_ms), NULL,
+				      NULL);
 		if (o->snapshot.cancelled != NULL &&
 		    o->snapshot.cancelled(o->snapshot.ctx))
 			pool_stop(r->pool);

@@ -2,6 +2,7 @@
 
 #include <limits.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 static int64_t read_us(clockid_t id)
@@ -50,6 +51,13 @@ int clock_sooner(int a, int b)
 	if (a < 0 || b < 0)
 		return a > b ? a : b;
 	return a < b ? a : b;
+}
+
+int64_t clock_next_check(int64_t began_ms)
+{
+	int64_t now_ms = clock_ms();
+
+	return now_ms + MIN(MAX((now_ms - began_ms) / 8, 5), 100);
 }
 
 int64_t clock_wall_ms(void)

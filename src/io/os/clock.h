@@ -29,6 +29,9 @@ static inline struct clock_text clock_text(int64_t wall_ms)
 
 /* Of two times to wait, -1: for ever. */
 int clock_sooner(int a, int b);
+/* Returns when a wait that began then should next check what cannot wake it:
+ * after an eighth of its age, within 5 to 100 ms. */
+int64_t clock_next_check(int64_t began_ms);
 /* A clock_ms time on CLOCK_MONOTONIC, for condition variables. */
 struct timespec clock_monotonic_at(int64_t then_ms);
 

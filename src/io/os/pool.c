@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 struct worker {
@@ -228,19 +229,30 @@ size_t pool_busy(struct pool *p)
 	return n;
 }
 
-bool pool_wait(struct pool *p, bool (*gives_up)(void *ctx), void *ctx)
+bool pool_wait_until(struct pool *p, int64_t deadline_ms,
+		     bool (*gives_up)(void *ctx), void *ctx)
 {
+	int64_t began_ms = clock_ms();
 	bool idle;
 
 	do {
+		int64_t check_ms = gives_up != NULL ? clock_next_check(began_ms)
+						    : INT64_MAX;
+
 		mutex_lock(&p->mu);
 		if (p->queued + p->running > 0)
 			cond_wait_until(&p->gone, &p->mu,
-					clock_ms() + POOL_ASK_MS);
+					MIN(check_ms, deadline_ms));
 		idle = p->queued + p->running == 0;
 		mutex_unlock(&p->mu);
-	} while (!idle && (gives_up == NULL || !gives_up(ctx)));
+	} while (!idle && clock_ms() < deadline_ms &&
+		 (gives_up == NULL || !gives_up(ctx)));
 	return idle;
+}
+
+bool pool_wait(struct pool *p, bool (*gives_up)(void *ctx), void *ctx)
+{
+	return pool_wait_until(p, INT64_MAX, gives_up, ctx);
 }
 
 void pool_stop(struct pool *p)

@@ -11,7 +11,6 @@
 #include "io/os/waker.h"
 
 #define POOL_IDLE_MS 1000
-#define POOL_ASK_MS 5
 
 struct job {
 	struct job *prev, *next;
@@ -34,9 +33,12 @@ void pool_limit(struct pool *p, size_t threads_max, size_t queue_max);
 /* Jobs queued or running. */
 size_t pool_busy(struct pool *p);
 /* Waits until there are none, and returns true; or until `gives_up`, which may
- * be NULL, returns true. It is asked whenever a job ends, and every
- * POOL_ASK_MS. */
+ * be NULL, returns true. It is asked whenever a job ends, and at each
+ * clock_next_check. */
 bool pool_wait(struct pool *p, bool (*gives_up)(void *ctx), void *ctx);
+/* The same, but it also gives up at the deadline. */
+bool pool_wait_until(struct pool *p, int64_t deadline_ms,
+		     bool (*gives_up)(void *ctx), void *ctx);
 /* Wakes every worker; waiting jobs are run with stopped = true. */
 void pool_stop(struct pool *p); /* NULL is fine */
 void pool_join(struct pool *p); /* stops and frees the pool; NULL is fine */

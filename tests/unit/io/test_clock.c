@@ -57,6 +57,22 @@ TEST(monotonic_deadline_omits_suspended_time_and_is_never_early)
 	suspended_us = -1;
 }
 
+TEST(an_older_wait_checks_less_often)
+{
+	static const struct {
+		int64_t age_ms, pause_ms;
+	} cases[] = { { 0, 5 }, { 400, 50 }, { 60000, 100 } };
+
+	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+		int64_t now_ms = clock_ms();
+		int64_t ms =
+			clock_next_check(now_ms - cases[i].age_ms) - now_ms;
+
+		assert_in_range(ms, cases[i].pause_ms,
+				cases[i].pause_ms + 2 * (clock_ms() - now_ms));
+	}
+}
+
 TEST(writes_times_in_utc)
 {
 	static const struct {

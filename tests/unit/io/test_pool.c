@@ -334,3 +334,24 @@ TEST(a_wait_ends_with_the_jobs_or_when_it_gives_up)
 	assert_int_equal(pool_busy(pool), 0);
 	pool_join(pool);
 }
+
+static bool count_check(void *count)
+{
+	++*(int *)count;
+	return false;
+}
+
+TEST(a_wait_sleeps_until_its_deadline)
+{
+	struct job job = { .run = sleep_until_woken };
+	int64_t end_ms = clock_ms() + 500;
+	struct pool *pool;
+	int checks = 0;
+
+	assert_int_equal(pool_start(&pool, "test", 1, 1), ERR_OK);
+	assert_int_equal(pool_submit(pool, &job), ERR_OK);
+	assert_false(pool_wait_until(pool, end_ms, count_check, &checks));
+	assert_true(clock_ms() >= end_ms);
+	assert_in_range(checks, 0, 40);
+	pool_join(pool);
+}
