@@ -290,6 +290,8 @@ void door_serve(void *ctx, struct conn *c)
 		}
 		if (e != ERR_OK)
 			break;
+		if (c->keyed)
+			server_seat(c);
 		go_on = serve_one(&v, &m);
 		message_clear(&m);
 		v.known = true;

@@ -11,6 +11,9 @@
 /* After a program's call, its connection stays open for so long (R32). The asker
  * reuses it for half that time. */
 #define DOOR_KEEP_MS 10000
+/* A daemon's seats for members, and for handshakes that may be replays. */
+#define DOOR_SEATS 1024
+#define DOOR_TRIALS 256
 
 /* The serve function of the peer's server; ctx is the struct member. */
 void door_serve(void *ctx, struct conn *c);

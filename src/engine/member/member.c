@@ -44,6 +44,8 @@ static enum err open_server(struct member *me, const struct profile *o,
 					   me->config->peer.connections_max,
 				   .per_source_max =
 					   me->config->peer.per_source_max,
+				   .seats_max = o->daemon ? DOOR_SEATS : 0,
+				   .trials_max = o->daemon ? DOOR_TRIALS : 0,
 				   .serve = door_serve,
 				   .ctx = me,
 				   .rejects = &me->rejects };

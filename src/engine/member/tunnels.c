@@ -13,8 +13,9 @@
 #define PAUSE_MS 250 /* before a tunnel is dialed again; it doubles */
 #define PAUSE_MAX_MS 8000
 #define CALLS_MAX 64 /* that are being accepted */
+#define RINGS_MAX 1024 /* that wait for that */
 #define ACCEPT_PAUSE_MS 50
-#define ACCEPT_MS 10000
+#define ACCEPT_MS 10000 /* from the Ring */
 
 struct tunnel {
 	struct job job; /* must be first */
@@ -35,6 +36,7 @@ struct call {
 	struct member *me;
 	struct addr seed;
 	struct msg_relay ring;
+	int64_t deadline_ms;
 };
 
 struct tunnels {
@@ -67,7 +69,7 @@ static enum err back_off(struct waker *w, int64_t ms)
 static void accept_call(const struct call *c, struct waker *w)
 {
 	struct message accept = { .type = MSG_ACCEPT, .relay = c->ring };
-	int64_t deadline_ms = clock_ms() + ACCEPT_MS;
+	int64_t deadline_ms = c->deadline_ms;
 	struct talk t;
 
 	for (int64_t ms = ACCEPT_PAUSE_MS;
@@ -84,8 +86,10 @@ static void accept_call(const struct call *c, struct waker *w)
 
 static void run_call(struct job *job, struct waker *w, bool stopped)
 {
-	if (!stopped)
-		accept_call((struct call *)job, w);
+	const struct call *c = (struct call *)job;
+
+	if (!stopped && clock_ms() < c->deadline_ms)
+		accept_call(c, w);
 	free(job);
 }
 
@@ -95,9 +99,11 @@ static void on_ring(const struct tunnel *l, const struct msg_relay *ring)
 
 	if (c == NULL)
 		return;
-	*c = (struct call){
-		.job.run = run_call, l->owner->me, l->address, *ring
-	};
+	*c = (struct call){ .job.run = run_call,
+			    l->owner->me,
+			    l->address,
+			    *ring,
+			    clock_ms() + ACCEPT_MS };
 	if (pool_submit(l->owner->calls, &c->job) != ERR_OK)
 		free(c);
 }
@@ -378,8 +384,9 @@ enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell,
 	cond_init(&r->tried);
 	*out = r;
 	e = pool_start(&r->threads, "tunnel", SIZE_MAX, 0);
-	return e == ERR_OK ? pool_start(&r->calls, "relay-call", CALLS_MAX, 0)
-			   : e;
+	if (e == ERR_OK)
+		e = pool_start(&r->calls, "relay-call", CALLS_MAX, RINGS_MAX);
+	return e;
 }
 
 void tunnels_stop(struct tunnels *r)

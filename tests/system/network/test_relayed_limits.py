@@ -44,11 +44,11 @@ def splice(seed, keep, line):
     return caller.sock.raw, member.sock.raw
 
 
-def test_a_line_has_at_most_64_unanswered_rings(net, keep):
+def test_a_line_has_at_most_512_unanswered_rings(net, keep):
     seed, = start_seeds(net, seed__handshake="10m")
     line = open_line(seed, keep)
     splice(seed, keep, line)
-    assert calls(seed, keep, 65) == ["ringing"] * 64 + ["full"]
+    assert calls(seed, keep, 513) == ["ringing"] * 512 + ["full"]
 
 
 @pytest.mark.parametrize("limit", [resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC])
