@@ -222,7 +222,7 @@ static void start_control(struct peer *p)
 		.relay = delegation_serve,
 		.ctx = p,
 		.patience_ms = CONTROL_PATIENCE_MS,
-		.more_clients = p->profile.daemon ? 2 * RPC_CALLS_MAX : 0
+		.more_clients = p->profile.daemon ? RPC_CALLS_MAX : 0
 	};
 
 	if (!p->profile.has_log)

@@ -31,21 +31,21 @@ enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 bool rpc_take_place(struct rpc_call *c)
 {
 	struct rpc_call **list = &places[c->request->verb >= RPC_CONFIRM], *k;
-	int taken;
+	int taken, most = list == places ? RPC_OTHERS_MAX : RPC_ASKS_MAX;
 
 	mutex_lock(&mu);
 	LL_COUNT(*list, k, taken);
-	for (k = *list; k != NULL && taken >= RPC_CALLS_MAX; k = k->next) {
+	for (k = *list; k != NULL && taken >= most; k = k->next) {
 		if (poll(&k->client.hang_up, 1, 0) > 0) {
 			k->client.displaced = true;
 			LL_DELETE(*list, k);
 			taken--;
 		}
 	}
-	if (taken < RPC_CALLS_MAX)
+	if (taken < most)
 		LL_APPEND(*list, c);
 	mutex_unlock(&mu);
-	return taken < RPC_CALLS_MAX;
+	return taken < most;
 }
 
 void rpc_free_place(struct rpc_call *c)

@@ -7,8 +7,11 @@
 
 #include <poll.h>
 
-/* At most this many calls wait for members, and as many others run. */
-#define RPC_CALLS_MAX 64
+/* Places for calls that wait for members: 64 for an AsyncPeer, and as many for
+ * the handlers of its queries. */
+#define RPC_ASKS_MAX 128
+#define RPC_OTHERS_MAX 64
+#define RPC_CALLS_MAX (RPC_ASKS_MAX + RPC_OTHERS_MAX)
 
 /* Whoever has made a call, or has delegated a request. */
 struct rpc_client {

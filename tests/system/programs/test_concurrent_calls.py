@@ -18,7 +18,7 @@ from api_host import TOKEN, ApiHost
 from net import holds, wait_until
 
 T = 60
-PLACES = 64
+TURNS = 64  # of an AsyncPeer; also the queries of one name that a program gets at a time
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def mute():
     with tempfile.TemporaryDirectory(dir="/tmp") as path, socket.socket(socket.AF_UNIX) as server:
         os.chmod(path, 0o755)
         server.bind(f"{path}/mute.sock")
-        server.listen(2 * PLACES)
+        server.listen(2 * TURNS)
         server.settimeout(T)
         yield server
 
@@ -42,7 +42,8 @@ def machine(net, name, **settings):
 def shop(net, mute, monkeypatch):
     net.start_seeds(1)
     host = machine(net, "shop", queries__mute=f"unix:{mute.getsockname()}",
-                   control__queries="group")
+                   queries__slow=f"unix:{mute.getsockname()}", control__queries="group",
+                   queries__total=f"unix:{os.path.dirname(mute.getsockname())}/total.sock")
     monkeypatch.chdir(host.directory)
     return host
 
@@ -120,7 +121,7 @@ def test_an_explicit_timeout_includes_the_wait_for_a_turn(shop, seedpeer):
         shop.down()
         await peer.send("unacknowledged")
         patient = [asyncio.ensure_future(call) for call in (
-            *(peer.query("ping", timeout=10 * T) for _ in range(PLACES)),
+            *(peer.query("ping", timeout=10 * T) for _ in range(TURNS)),
             *(peer.publish("tea", timeout=10 * T) for _ in range(16)),
             *(peer.flush() for _ in range(16)))]
         await asyncio.sleep(0)
@@ -273,14 +274,14 @@ def test_a_request_that_a_killed_daemon_has_not_read_goes_to_the_next(shop, seed
 
 # --- the daemon's places ---
 
-def ask_over_http(host):
+def ask_over_http(host, name):
     link = socket.create_connection(host.web.rsplit(":", 1))
-    link.sendall(f"POST /v1/queries?name=mute&wait=10m HTTP/1.0\r\n"
+    link.sendall(f"POST /v1/queries?name={name}&wait=10m HTTP/1.0\r\n"
                  f"Authorization: Bearer {TOKEN}\r\n\r\n".encode())
     return link
 
 
-def ask_as_another_user(host):
+def ask_as_another_user(host, name):
     path = host.socket.with_name(f"peer-{host.port}.sock")
     path.chmod(0o666)
     path.parent.chmod(0o755)
@@ -296,7 +297,7 @@ def ask_as_another_user(host):
     os.waitpid(child, 0)
     os.close(folder)
     deadline = int(time.clock_gettime(time.CLOCK_BOOTTIME) + 10 * T) * 1000
-    request = {"command": f"relay call\nquery\n{deadline}\n\nname=mute"}
+    request = {"command": f"relay call\nquery\n{deadline}\n\nname={name}"}
     link.sendall(json.dumps(request).encode() + b"\n")
     return link
 
@@ -304,8 +305,8 @@ def ask_as_another_user(host):
 def fill_places(stack, host, mute, ask):
     """Returns the callers' connections, and those of their queries at the program."""
     callers, queries = [], []
-    for _ in range(PLACES):
-        callers.append(stack.enter_context(ask(host)))
+    for name in ["mute", "slow"] * TURNS:
+        callers.append(stack.enter_context(ask(host, name)))
         queries.append(stack.enter_context(mute.accept()[0]))
     return callers, queries
 
@@ -324,7 +325,7 @@ def test_a_call_without_a_caller_runs_until_its_place_is_needed(shop, mute, seed
     with contextlib.ExitStack() as stack:
         callers, queries = fill_places(stack, shop, mute, ask)
         peer = stack.enter_context(seedpeer.Peer({"wait": T, "receive": False}))
-        with pytest.raises(BlockingIOError, match="already serving 64"):
+        with pytest.raises(BlockingIOError, match="already serving 128"):
             peer.query("ping")
         for caller in callers[5:]:
             caller.close()
@@ -338,7 +339,7 @@ def test_a_call_without_a_caller_runs_until_its_place_is_needed(shop, mute, seed
 
 def test_async_queries_wait_for_their_turn_and_for_a_place(shop, mute, seedpeer):
     async def use(peer):
-        with pytest.raises(BlockingIOError, match="already serving 64"):
+        with pytest.raises(BlockingIOError, match="already serving 128"):
             await peer.query("ping", timeout=0.2)
         calls = [asyncio.ensure_future(peer.query("ping", machine="shop", timeout=timeout))
                  for timeout in [None] + [T] * 150]
@@ -348,4 +349,68 @@ def test_async_queries_wait_for_their_turn_and_for_a_place(shop, mute, seedpeer)
         assert all(await asyncio.gather(*calls))
     with contextlib.ExitStack() as stack:
         fill_places(stack, shop, mute, ask_over_http)
+        run(seedpeer, use)
+
+
+def test_a_handler_asks_although_its_program_has_no_turn_left(shop, mute, seedpeer):
+    """An earlier handler has begun more queries than the daemon has places."""
+    async def use(peer):
+        await peer.serve("total")
+        totals = [asyncio.ensure_future(peer.query("total", timeout=10 * T))]
+        first = await peer.receive()
+        reports = [asyncio.ensure_future(peer.query(name, timeout=10 * T))
+                   for name in ["mute", "slow"] * 2 * TURNS]
+        for _ in range(TURNS - 1 + 32):
+            stack.enter_context((await asyncio.to_thread(mute.accept))[0])
+        first.reply()
+        assert await totals[0]
+        stack.enter_context((await asyncio.to_thread(mute.accept))[0])
+        assert await kinds(peer.query("ping", timeout=0.1)) == ["BlockingIOError"]
+        totals.append(asyncio.create_task(asyncio.to_thread(shop.run, "query", "total")))
+        second = await asyncio.wait_for(peer.receive(), T)
+        for _ in range(2):
+            assert all(await asyncio.gather(*(peer.query("ping") for _ in range(20))))
+        second.reply()
+        assert (await totals[1]).returncode == 0 and not any(call.done() for call in reports)
+        peer.stop()
+        await kinds(*reports)
+    with contextlib.ExitStack() as stack:
+        run(seedpeer, use)
+
+
+def test_a_handler_does_not_make_a_program_busy(shop, mute, seedpeer):
+    async def use(peer):
+        await peer.serve("total")
+        total = asyncio.ensure_future(peer.query("total", timeout=10 * T))
+        query = await peer.receive()
+        reports = [asyncio.ensure_future(peer.query("mute", timeout=10 * T)) for _ in range(TURNS)]
+        await asyncio.sleep(0)
+        with pytest.raises(BlockingIOError, match="not begun"):
+            await peer.query("mute", timeout=0.1)
+        query.reply()
+        peer.stop()
+        await kinds(total, *reports)
+    run(seedpeer, use)
+
+
+def test_a_handler_waits_for_a_place_that_its_own_program_holds(shop, mute, seedpeer, monkeypatch):
+    """Others leave it only as many places as an older daemon has."""
+    async def use(peer):
+        await peer.serve("total")
+        calls = [asyncio.ensure_future(peer.query(name, timeout=10 * T))
+                 for name in ["total"] + ["slow"] * (TURNS - 1)]
+        query = await peer.receive()
+        own = [stack.enter_context((await asyncio.to_thread(mute.accept))[0]) for _ in calls[1:]]
+        ping = asyncio.ensure_future(peer.query("ping"))
+        await asyncio.sleep(0.6)
+        assert not ping.done()
+        own[0].close()
+        assert await ping and query.reply()
+        peer.stop()
+        await kinds(*calls)
+    with contextlib.ExitStack() as stack:
+        for _ in range(TURNS):
+            stack.enter_context(ask_over_http(shop, "mute"))
+            stack.enter_context(mute.accept()[0])
+        monkeypatch.setattr(seedpeer, "_PLACE_SECONDS", 0.3)
         run(seedpeer, use)
