@@ -124,7 +124,7 @@ bool answer_members(struct exchange *x)
 	x->out.peer_list.incarnation = s->self.incarnation;
 	mutex_lock(&x->seed->mu);
 	fill_list_locked(x, NULL, 0);
-	if (x->in->get_peer_list.has_after)
+	if (q->has_after && *q->name == '\0')
 		fill_machines_locked(x);
 	registry_members(s->registry, &x->in->get_peer_list, x->members,
 			 &x->out.peer_list);

@@ -45,6 +45,21 @@ def test_a_till_asks_an_office_of_the_other_version(net, seed, releases, one, ot
 
 
 @BOTH_WAYS
+def test_a_stopped_office_is_absent_for_a_seed_of_the_other_version(net, releases, one, other):
+    net.set_up(1)
+    net.start = releases.start_as_told
+    seed = net.start([releases.program(one, "seed"), "-c", str(net.config), net.names[0]], "seed")
+    seed.address = net.seeds[0]
+    net.wait_answer(seed)
+    office, till = start(net, releases, NEW, "office"), start(net, releases, other, "till")
+    till.wait_status(machines=2)
+    office.down()
+    wait_until(lambda: office.listen not in net.known())
+    assert evaluate(till, releases, NEW, "peer.query('ping', machine='office').summary") == \
+        "0 of 1 member succeeded; absent: office"
+
+
+@BOTH_WAYS
 def test_serve_answers_a_daemon_of_the_other_version(net, seed, releases, one, other):
     script = ("import seedpeer\nwith seedpeer.Peer({'wait': 60}) as peer:\n"
               "    peer.serve('price')\n    print(flush=True)\n"

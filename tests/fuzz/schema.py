@@ -171,7 +171,7 @@ SCHEMA = {
                   "machine": boolean, "signs": boolean, "relays": boolean}),
     "Get Peer List": ({}, {"want": integer(0, 1000), "after": count,
                            "since": integer(0, SEQ_MAX), "relays": boolean,
-                           "test_seed": address}),
+                           "test_seed": address, "name": about, "address": address}),
     "Death": ({"address": address, "incarnation": integer(0, SEQ_MAX),
                "reason": word("left", "silent", "reset", "refused")},
               {"reporter": address, "lease": hash_}),

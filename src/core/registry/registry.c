@@ -845,14 +845,25 @@ static void show_member(const struct entry *e, struct member_record *out)
 	strcpy(out->about, e->about ? e->about : "");
 }
 
-static size_t list_page(const struct registry *r, uint32_t *slot,
+static bool is_wanted(const struct msg_get_peer_list *q, const struct addr *a,
+		      const char *about)
+{
+	return *q->name == '\0' || addr_equal(a, &q->addr) ||
+	       (about != NULL && about_compare_names(about, q->name) == 0);
+}
+
+static size_t list_page(const struct registry *r,
+			const struct msg_get_peer_list *q, uint32_t *slot,
 			struct member_record *out)
 {
 	size_t n = 0;
 
-	for (; n < MEMBERS_MAX && *slot < r->entries.fresh; ++*slot)
-		if (slot_is_used(r, *slot))
-			show_member(entry_at(r, *slot), &out[n++]);
+	for (; n < MEMBERS_MAX && *slot < r->entries.fresh; ++*slot) {
+		const struct entry *e = entry_at(r, *slot);
+
+		if (slot_is_used(r, *slot) && is_wanted(q, &e->addr, e->about))
+			show_member(e, &out[n++]);
+	}
 	if (*slot >= r->entries.fresh)
 		*slot = 0;
 	return n;
@@ -860,18 +871,20 @@ static size_t list_page(const struct registry *r, uint32_t *slot,
 
 /* A record says "listed" exactly if the run is listed now. So a change may be
  * read twice, or after a page that is newer. */
-static size_t list_changes(const struct registry *r, uint64_t *at,
+static size_t list_changes(const struct registry *r,
+			   const struct msg_get_peer_list *q, uint64_t *at,
 			   struct member_record *out)
 {
 	size_t n = 0;
 
-	for (; n < MEMBERS_MAX && changes_next(&r->changes, at, &out[n]); n++) {
+	while (n < MEMBERS_MAX && changes_next(&r->changes, at, &out[n])) {
 		const struct entry *e = entry_of_run(r, &out[n].id);
 
 		if (e)
 			show_member(e, &out[n]);
 		else if (out[n].state == MEMBER_LISTED)
 			out[n].state = MEMBER_PASSED;
+		n += is_wanted(q, &out[n].id.addr, out[n].about);
 	}
 	return n;
 }
@@ -887,8 +900,8 @@ void registry_members(const struct registry *r,
 	if (out->changes == 0) /* all seeds have noticed the older deaths */
 		out->changes = r->changes.old;
 	out->members.v = room;
-	out->members.n = q->has_after ? list_page(r, &out->next, room)
-				      : list_changes(r, &out->changes, room);
+	out->members.n = q->has_after ? list_page(r, q, &out->next, room)
+				      : list_changes(r, q, &out->changes, room);
 }
 
 void registry_note_report(struct registry *r, const struct identity *id)

@@ -28,6 +28,9 @@ struct roster_host {
 	bool (*dial)(void *ctx, const struct identity *id);
 	uint64_t salt; /* random */
 	bool current;  /* the members of the first lists count as joins */
+	/* Only runs with its name or address are asked for; or NULL. Lost
+	 * changes then go unnoticed, so the roster is for one reading. */
+	const struct member_record *only;
 };
 
 enum roster_outcome {

@@ -11,12 +11,18 @@ static uint64_t bit_of(unsigned seed)
 struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed)
 {
 	const struct bookmark *b = &r->bookmarks[seed];
+	const struct member_record *only = r->host.only;
+	struct msg_get_peer_list q = { .want = WANT_LIST_MAX,
+				       .has_after = b->phase == READ_PAGES,
+				       .has_since = b->phase != READ_PAGES,
+				       .after = b->after,
+				       .since = b->since };
 
-	return (struct msg_get_peer_list){ .want = WANT_LIST_MAX,
-					   .has_after = b->phase == READ_PAGES,
-					   .has_since = b->phase != READ_PAGES,
-					   .after = b->after,
-					   .since = b->since };
+	if (only != NULL) {
+		memcpy(q.name, only->about, strcspn(only->about, " "));
+		q.addr = only->id.addr;
+	}
+	return q;
 }
 
 static void end_list(struct roster *r, uint64_t seed)
@@ -101,8 +107,8 @@ static enum err read_changes(struct roster *r, unsigned seed,
 	if (list->changes < b->since + list->members.n)
 		return ERR_SYNTAX;
 	from = list->changes - list->members.n;
-	if (from > b->since && from > b->covered) { /* some are lost */
-		b->phase = READ_PAGES;
+	if (r->host.only == NULL && from > b->since && from > b->covered) {
+		b->phase = READ_PAGES; /* some are lost */
 		return ERR_OK;
 	}
 	e = read_records(r, seed, &list->members);

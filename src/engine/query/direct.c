@@ -2,6 +2,7 @@
 
 #include "engine/query/kept_calls.h"
 #include "engine/query/kept_list.h"
+#include "engine/query/narrow.h"
 #include "engine/query/wait.h"
 #include "engine/roster/census.h"
 #include "io/net/sock.h"
@@ -29,6 +30,7 @@ struct search {
 	struct member_record recorded; /* without an address if it has no record */
 	uint64_t version;              /* of that record, or 0 */
 	struct member_record dialed;
+	struct snapshot list; /* of its own census */
 	struct pool *pool;
 	struct call *_Atomic call;
 };
@@ -124,43 +126,70 @@ static void begin(struct search *s, bool reuses)
  * other of its name. That is the only proof if it, or a seed, is too old. */
 static bool is_listed(struct search *s, int64_t since_ms)
 {
+	const char *name = s->request.selection.names;
 	struct call *k = s->call;
 	struct member_record m;
 
 	if (k == NULL ||
-	    !kept_list_find(s->request.selection.names, since_ms, &m) ||
-	    !identity_equal(&m.id, &k->member.id) || sock_is_readable(k->talk.fd))
+	    !(s->request.list != NULL ? snapshot_find_named(&s->list, name, &m)
+				      : kept_list_find(name, since_ms, &m)) ||
+	    !identity_equal(&m.id, &k->member.id) ||
+	    sock_is_readable(k->talk.fd))
 		return false;
 	k->member = m;
 	return true;
+}
+
+/* Returns whether to try a narrow census. Later calls need a kept list if the
+ * machine has moved, or answers without the proof that it is unique. */
+static bool may_narrow(const struct search *s)
+{
+	const struct call *k = s->call;
+
+	return s->request.name != NULL &&
+	       outdated[s->version % OUTDATED_SLOTS] != s->version &&
+	       (k == NULL || !request_selects(&s->request, &k->member));
+}
+
+/* Takes a census, and notes whether it contradicts the machine's record. */
+static enum err take_census(struct search *s)
+{
+	struct snapshot_options how = s->options->snapshot;
+	struct bytes machines = s->options->machines;
+	int64_t begun_ms = clock_ms();
+	bool narrows = may_narrow(s), moved = false;
+	struct member_record m;
+	enum err e;
+
+	how.cancelled = ends_census;
+	how.ctx = s;
+	if (narrows &&
+	    narrow_census(&s->list, &s->request, &how, machines, &e)) {
+		s->request.list = e == ERR_OK ? &s->list : NULL;
+	} else {
+		e = census_take(&s->list, &how, machines, CENSUS_LISTED);
+		s->request.keeps_list = e == ERR_OK;
+		if (e == ERR_OK)
+			kept_list_put(false, &s->list, begun_ms);
+		if (kept_list_find(s->request.selection.names, begun_ms, &m))
+			moved = !addr_equal(&m.id.addr, &s->recorded.id.addr);
+		else /* if two took too long, the next call takes only one */
+			moved = narrows && e != ERR_OK;
+	}
+	if (!is_found(s))
+		outdated[s->version % OUTDATED_SLOTS] = moved ? s->version : 0;
+	return e;
 }
 
 /* Takes a census while the dial goes on. Unless that rules out the dialed
  * address, it then waits for the dial. */
 static enum err ask_seeds(struct search *s)
 {
-	const char *name = s->request.selection.names;
-	struct snapshot_options how = s->options->snapshot;
-	int64_t begun_ms = clock_ms();
-	struct member_record m;
-	struct snapshot list;
-	bool moved;
-	enum err e;
+	enum err e = take_census(s);
 
-	how.cancelled = ends_census;
-	how.ctx = s;
-	e = census_take(&list, &how, s->options->machines, CENSUS_LISTED);
-	if (e == ERR_OK)
-		kept_list_put(false, &list, begun_ms);
-	moved = kept_list_find(name, begun_ms, &m) &&
-		!addr_equal(&m.id.addr, &s->recorded.id.addr);
-	if (!is_found(s))
-		outdated[s->version % OUTDATED_SLOTS] = moved ? s->version : 0;
-	s->request.keeps_list = e == ERR_OK;
-	s->request.dialed = snapshot_find(&list, &s->dialed.id.addr) != NULL;
-	if (e != ERR_OK || list.doubt != NULL || s->request.dialed)
+	s->request.dialed = snapshot_find(&s->list, &s->dialed.id.addr) != NULL;
+	if (e != ERR_OK || s->list.doubt != NULL || s->request.dialed)
 		await_dial(s, INT64_MAX);
-	snapshot_free(&list);
 	return e;
 }
 
@@ -208,6 +237,7 @@ static enum err attempt(const struct request *q, const struct round_options *o,
 		buf_fmt(summary, ROUND_NOT_ASKED, snapshot_error(e));
 	*again = k != NULL && k->declined && clock_ms() < q->deadline_ms;
 	kept_call_put(k);
+	snapshot_free(&s.list);
 	caller_destroy(&s.caller);
 	return e;
 }

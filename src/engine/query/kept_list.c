@@ -63,21 +63,13 @@ bool kept_list_get(bool all, struct snapshot *out)
 bool kept_list_find(const char *name, int64_t since_ms,
 		    struct member_record *out)
 {
-	const struct snapshot *list = &kept[false];
-	size_t found = 0, at = 0;
+	bool found;
 
 	mutex_lock(&mu);
-	if (kept_ms[false] >= since_ms && list->doubt == NULL)
-		for (size_t i = 0; i < list->count; i++)
-			if (about_compare_names(list->members[i].about, name) ==
-			    0) {
-				at = i;
-				found++;
-			}
-	if (found == 1)
-		*out = list->members[at];
+	found = kept_ms[false] >= since_ms &&
+		snapshot_find_named(&kept[false], name, out);
 	mutex_unlock(&mu);
-	return found == 1;
+	return found;
 }
 
 void kept_list_departed(struct buf *records)

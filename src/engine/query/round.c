@@ -3,6 +3,7 @@
 #include "io/os/clock.h"
 #include "engine/query/kept_list.h"
 #include "engine/query/namesakes.h"
+#include "engine/query/narrow.h"
 #include "engine/query/sheet.h"
 #include "engine/roster/census.h"
 #include "io/transport/distance.h"
@@ -367,18 +368,25 @@ static enum err take_list(struct round *r, struct request *q)
 	if (q->call != NULL && q->call->usable)
 		return list_one(r, &q->call->member);
 	q->call = NULL;
+	if (q->list != NULL) {
+		r->list = *q->list;
+		*q->list = (struct snapshot){ 0 };
+		return ERR_OK;
+	}
 	if (later) {
 		how.cancelled = is_census_late;
 		how.ctx = r;
 	}
 	q->keeps_list = q->keeps_list && kept_list_get(q->all, &r->list);
-	if (!q->keeps_list)
+	if (!q->keeps_list &&
+	    !narrow_census(&r->list, q, &how, r->options->machines, &e)) {
 		e = census_take(&r->list, &how, r->options->machines,
 				q->all ? CENSUS_SEARCH : CENSUS_LISTED);
-	if (!q->keeps_list && e == ERR_OK) {
-		r->list_ms = (int)(clock_ms() - begun_ms) + 1;
-		kept_list_put(q->all, &r->list, begun_ms);
+		if (e == ERR_OK)
+			kept_list_put(q->all, &r->list, begun_ms);
 	}
+	if (!q->keeps_list && e == ERR_OK)
+		r->list_ms = (int)(clock_ms() - begun_ms) + 1;
 	if (later)
 		kept_list_departed(&r->departed);
 	else if (!q->for_program)

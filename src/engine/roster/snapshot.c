@@ -64,6 +64,7 @@ static enum err read_seeds(const struct snapshot_options *o,
 	struct watch_options how = { .keys = o->keys,
 				     .log = o->log,
 				     .quiet = o->quiet,
+				     .only = o->only,
 				     .edition_only = out == NULL };
 	struct watch *w = NULL;
 	enum err e = watch_start(&w, o->config, &how);
@@ -147,6 +148,21 @@ const struct member_record *snapshot_find(const struct snapshot *c,
 		return NULL;
 	return bsearch(&key, c->members, c->count, sizeof key,
 		       snapshot_by_address);
+}
+
+bool snapshot_find_named(const struct snapshot *c, const char *name,
+			 struct member_record *out)
+{
+	size_t found = 0, at = 0;
+
+	for (size_t i = 0; i < c->count && c->doubt == NULL; i++)
+		if (about_compare_names(c->members[i].about, name) == 0) {
+			at = i;
+			found++;
+		}
+	if (found == 1)
+		*out = c->members[at];
+	return found == 1;
 }
 
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,

@@ -27,6 +27,8 @@ struct snapshot_options {
 	const int64_t *wait_ms; /* but at most this much longer; or NULL */
 	bool quiet;          /* no warnings about seeds */
 	struct snapshot_cache *cache; /* or NULL */
+	/* Members without its name or address may be missing; or NULL. */
+	const struct member_record *only;
 };
 
 struct snapshot {
@@ -60,6 +62,10 @@ struct addr_text snapshot_place(const struct member_record *m);
 /* Returns the member at that address, or NULL. c may be NULL. */
 const struct member_record *snapshot_find(const struct snapshot *c,
 					  const struct addr *who);
+/* Finds the member of that name, if the list is beyond doubt and has exactly
+ * one. */
+bool snapshot_find_named(const struct snapshot *c, const char *name,
+			 struct member_record *out);
 /* Appends the name of the member at that address, and its tags if wanted, each
  * after two spaces. Nothing if it has none, or if c is NULL. */
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,

@@ -364,7 +364,8 @@ enum err watch_start(struct watch **out, const struct config *c,
 	struct roster_host host = { .ctx = w,
 				    .changed = pass_on,
 				    .dial = begin_check,
-				    .current = o->current };
+				    .current = o->current,
+				    .only = o->only };
 	enum err e = ERR_NOMEM;
 
 	if (w == NULL)

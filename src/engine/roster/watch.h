@@ -17,6 +17,7 @@ struct watch_options {
 	bool current; /* as in roster_host */
 	bool quiet; /* no warnings about seeds */
 	bool edition_only; /* it reads no members; see watch_edition */
+	const struct member_record *only; /* as in roster_host */
 };
 
 struct watch;

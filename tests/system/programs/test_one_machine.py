@@ -10,8 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import client
 import pytest
-from machine_helpers import gather, machine, switch_off
+from machine_helpers import gather, machine, ping, switch_off
 from net import PEER, wait_until, within
+from proxy import Proxy
 
 T = 60
 KEPT_MAX = 512
@@ -113,6 +114,25 @@ def test_a_stopped_office_is_absent_although_its_address_is_silent(net, open_pee
         results = peer.query("sell", machine="office", timeout=10 * T)
     assert results.summary == "0 of 1 member succeeded; absent: office"
     assert [(m.address, m.result) for m in results.members] == [(office.listen, "absent")]
+
+
+def test_the_seed_says_nothing_of_others_unless_the_name_has_another_address(net, open_peer):
+    net.start_seeds(1, seed__period="10m")
+    office, till = machine(net, "office", **SELL), machine(net, "till")
+    with contextlib.closing(Proxy(net.host)) as proxy:
+        proxy.target, config = net.seeds[0], till.directory / "config.ini"
+        config.write_text(config.read_text().replace(proxy.target, proxy.address))
+        gather(net, office, till)
+        net.peer(settings={"peer.name": "bystander"}, wait=True)
+        assert ping(till, "--machine", "office") == (0, ["office ok"])
+        switch_off(net, office)
+        assert ping(till, "--machine", "office") == (1, ["office absent"])
+        peer = open_peer(till)
+        assert sell(peer) == ["absent"] and b"bystander" not in proxy.bytes()
+        net.peer(settings={"peer.name": "office"}, wait=True)
+        assert peer.query("ping", machine="office").members and b"bystander" in proxy.bytes()
+    page = client.request(net.seeds[0], "Get Peer List", after=0, name="till")
+    assert [m[3] for m in page["members"]] == ["till"] and "machines" not in page.fields
 
 
 @pytest.mark.parametrize("stranger", [{"peer__name": "depot"}, {"peer__network": "other"}])

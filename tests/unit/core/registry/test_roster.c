@@ -228,6 +228,51 @@ STORY(the_first_list_leaves_out_a_death_that_one_seed_missed)
 	NEXT("", 0);
 }
 
+static void ask_only_for(const char *about, unsigned port)
+{
+	static struct member_record only;
+	struct roster_host host = { &w.events, note, dial, .only = &only };
+
+	only.id = peer(port, 0);
+	strcpy(only.about, about);
+	roster_free(w.roster);
+	w.roster = roster_new(&host);
+}
+
+STORY(a_narrow_list_has_the_runs_of_one_name_or_address)
+{
+	ask_only_for("n role=web", 9);
+	NEXT("", 2);
+	ask_only_for("nn", 9);
+	NEXT("", 0);
+	ask_only_for("nn", 2);
+	NEXT("", 1);
+}
+
+STORY(a_narrow_list_has_a_death_that_one_seed_missed)
+{
+	ask_only_for("office", 2);
+	kill_peer(A, 2); /* which A does not list */
+	NEXT("", 0);
+}
+
+STORY(changes_of_others_cost_a_narrow_list_nothing)
+{
+	static struct member_record room[MEMBERS_MAX];
+	struct msg_get_peer_list q;
+	struct msg_peer_list list;
+
+	ask_only_for("office", 1);
+	assert_true(ask(1));
+	kill_peer(ALL, 2);
+	enter(ALL, 3, 1);
+	q = roster_question(w.roster, 1);
+	registry_members(w.seeds[1], &q, room, &list);
+	assert_int_equal(list.members.n, 1);
+	assert_false(ask(1));
+	assert_true(roster_question(w.roster, 1).has_since);
+}
+
 STORY(a_live_peer_stays_when_one_seed_drops_it)
 {
 	drop(A, 1);

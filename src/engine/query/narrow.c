@@ -1,0 +1,41 @@
+#include "engine/query/narrow.h"
+
+#include "engine/roster/census.h"
+#include "wire/machine.h"
+
+/* Returns whether the name is listed at another address, of which the seeds
+ * have left out the deaths; or with other tags, for which the error may suggest
+ * any member. */
+static bool contradicts(const struct snapshot *list, struct selection s,
+			const struct member_record *known)
+{
+	for (size_t i = 0; i < list->count; i++) {
+		const struct member_record *m = &list->members[i];
+
+		if (snapshot_by_name(m, known) == 0 &&
+		    (snapshot_by_address(m, known) != 0 ||
+		     !selection_has(s, m)))
+			return true;
+	}
+	return false;
+}
+
+bool narrow_census(struct snapshot *out, const struct request *q,
+		   struct snapshot_options *how, struct bytes machines,
+		   enum err *e)
+{
+	struct snapshot_options narrow = *how;
+	struct member_record known;
+
+	if (q->name == NULL || q->all || *q->selection.names == '\0' ||
+	    !machine_find(machines, q->selection.names, &known) ||
+	    !selection_has(q->selection, &known))
+		return false;
+	narrow.only = &known;
+	*e = census_take(out, &narrow, machines, CENSUS_LISTED);
+	how->quiet = true;
+	if (!contradicts(out, q->selection, &known))
+		return true;
+	snapshot_free(out);
+	return false;
+}
