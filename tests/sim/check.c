@@ -539,6 +539,11 @@ void check_quiet(struct sim *s)
 		check_forgotten(s, i);
 }
 
+uint64_t check_store_size(const struct slice *v)
+{
+	return store_size(v);
+}
+
 link_set check_congested(const struct sim *s, uint32_t peer)
 {
 	return s->peers.v[peer].node->g.behind;

@@ -63,6 +63,7 @@ bool check_all_leave(const struct sim *s);
 /* Nobody wants anything any more. */
 bool check_idle(const struct sim *s);
 bool check_announcing(const struct sim *s); /* a Have is due at some peer */
+uint64_t check_store_size(const struct slice *v);
 link_set check_congested(const struct sim *s, uint32_t peer);
 /* Returns the link that brings the peer that run, or LINK_NONE. */
 uint8_t check_parent(const struct sim *s, uint32_t peer,

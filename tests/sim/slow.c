@@ -101,9 +101,10 @@ void slow_begin(struct sim *s)
 	w->senders = sim_alloc(s->traffic.roles, sizeof *w->senders);
 	w->begun_ms = sim_now(s);
 	w->usual_ms = -1;
-	w->stores = (double)s->traffic.left *
-		    MAX((double)store_size(&first) / (double)c->store_bytes,
-			1 / (double)c->store_messages);
+	w->stores =
+		(double)s->traffic.left *
+		MAX((double)check_store_size(&first) / (double)c->store_bytes,
+		    1 / (double)c->store_messages);
 	if (s->options.slow_mbits <= 0 && !w->spared) {
 		s->faults.end_ms = sim_now(s) + FROZEN_MS;
 		peers_pause(s, w->peer, s->faults.end_ms);
