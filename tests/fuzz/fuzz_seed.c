@@ -139,6 +139,11 @@ int64_t clock_ms(void)
 	return world.now_ms;
 }
 
+int64_t clock_next_check(__attribute__((unused)) int64_t began_ms)
+{
+	return clock_ms() + 5;
+}
+
 int64_t clock_wall_ms(void)
 {
 	return world.now_ms;

@@ -27,6 +27,11 @@ int64_t clock_ms(void)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
+int64_t clock_next_check(__attribute__((unused)) int64_t began_ms)
+{
+	return clock_ms() + 5;
+}
+
 int clock_left(int64_t then_ms)
 {
 	int64_t now = clock_ms();
