@@ -107,7 +107,7 @@ static void tell_journal(struct member *me, struct figures *f)
 	const struct figure all[] = {
 	GAUGE("unacknowledged", "messages_unacknowledged", "Messages published here that are still queued", hub_outlook(me->hub).unacked),
 	GAUGE("journal_up", "journal_up", "1 if the journal is being written", s.id != 0 && !s.stalled),
-	GAUGE("journal_stalled", "journal_stalled", "1 if a write or sync of the journal has been in progress for a second", s.id != 0 && s.stalled),
+	GAUGE("stalled_journal", "stalled_journal", "1 if a write or sync of the journal has been in progress for a second", s.id != 0 && s.stalled),
 	GAUGE("journal_copy_on_write", "journal_copy_on_write", "1 if copy-on-write lets the journal exceed its bound on disk use", s.copied_on_write),
 	COUNTER("journal_failures", "journal_failures", "Times that the journal became unwritable", s.failures),
 	{ 0 }

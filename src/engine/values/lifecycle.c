@@ -193,7 +193,7 @@ void values_tell(struct values *v, struct figures *f)
 	GAUGE("values_failed", "values_failed", "Keys for which the value hook has failed", hook->failed),
 	GAUGE("values_waiting", "values_waiting", "Keys for which the value hook is running or has yet to run", hook->tasks - hook->failed),
 	GAUGE("values_file_up", "values_file_up", "1 if values.db is being written", up),
-	GAUGE("values_file_stalled", "values_file_stalled", "1 if a write or sync of values.db has been in progress for a second", !v->failing && !up && v->persistent),
+	GAUGE("stalled_values_file", "stalled_values_file", "1 if a write or sync of values.db has been in progress for a second", !v->failing && !up && v->persistent),
 	COUNTER("values_file_failures", "values_file_failures", "Times that values.db became unwritable", v->failures),
 	{ 0 }
 	};

@@ -94,7 +94,7 @@ def test_a_stalled_disk_delays_the_acknowledgement_but_not_delivery(net):
         other.send(["theirs"])
         for machine in (host, other):
             machine.expect(["ours", "theirs"])
-        host.wait_status(journal="the disk is stalled", journal_up=0, journal_stalled=1)
+        host.wait_status(journal="the disk is stalled", journal_up=0, stalled_journal=1)
         assert b"stalled or slow; find what keeps the disk busy" in host.run("doctor").stdout
         assert sender.running()
     assert sender.wait() == 0

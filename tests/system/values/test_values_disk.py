@@ -170,7 +170,7 @@ def test_doctor_and_receipts_name_a_stalled_disk(net):
     host, other = pair(net, faulty_disk=True)
     with host.disk("stall"):
         other.put({"a": "1"})
-        host.wait_status(values_file_stalled=1)
+        host.wait_status(stalled_values_file=1)
         run_into_deadline(partial(other.run, "--put", "a", "2", "--confirm", "--all"),
                           lambda done: b"unconfirmed  " + STALLED in done.stdout)
         advice = host.run("doctor").stdout
@@ -189,7 +189,7 @@ def test_writes_pass_the_syncs_of_a_slow_disk_and_old_data_is_erased_later(net):
         other.succeeds("--put", "b", "1", "--confirm", "--all")  # a slow sync has ended
         gate.touch()
         host.put({"a": "secret-2"})
-        host.wait_status(values_file_stalled=1)
+        host.wait_status(stalled_values_file=1)
         host.put({"a": "new"})
         assert host.files_with(b"secret-2") == ["values.db-wal"]
     gate.unlink()
@@ -224,7 +224,7 @@ def test_a_receipt_names_the_stalled_disk_that_a_hook_waits_for(net):
     host, other = pair(net, faulty_disk=True, **WITH_HOOK)
     with host.disk("stall"):
         other.put({"a": "1"})
-        host.wait_status(values_file_stalled=1)
+        host.wait_status(stalled_values_file=1)
         run_into_deadline(partial(other.run, "--put", "a", "2", "--applied"),
                           lambda done: re.search(b"waiting +" + STALLED, done.stdout))
 
