@@ -230,6 +230,7 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 	listen.relay.id = l->self;
 	listen.relay.has_local = find_local(l, w, &listen.relay.local);
 	listen.relay.timeout_ms = liveness.timeout_ms;
+	listen.relay.rings = RINGS_MAX;
 	memcpy(listen.relay.network, me->config->peer.network, NETWORK_MAX);
 	e = seed_talk(&l->seed, &as, &listen, MSG_RELAY_REPLY, w,
 		      me->config->overlay.seed_timeout_ms, &reply, &l->address);

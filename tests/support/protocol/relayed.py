@@ -36,8 +36,9 @@ def tell(seed, kind, **fields):
     return conn
 
 
-def listen(seed, address=ADDRESS, incarnation=1):
-    return tell(seed, "Listen", address=address, incarnation=incarnation, timeout_ms=60000)
+def listen(seed, address=ADDRESS, incarnation=1, **fields):
+    return tell(seed, "Listen", address=address, incarnation=incarnation, timeout_ms=60000,
+                **fields)
 
 
 def wait_started(*seeds):

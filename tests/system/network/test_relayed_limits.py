@@ -20,8 +20,8 @@ def keep():
         yield stack.enter_context
 
 
-def open_line(seed, keep):
-    line = keep(listen(seed))
+def open_line(seed, keep, **fields):
+    line = keep(listen(seed, **fields))
     assert line.recv()["verdict"] == "ok"
     return line
 
@@ -44,11 +44,18 @@ def splice(seed, keep, line):
     return caller.sock.raw, member.sock.raw
 
 
-def test_a_line_has_at_most_512_unanswered_rings(net, keep):
+def test_a_line_has_at_most_64_unanswered_rings(net, keep):
     seed, = start_seeds(net, seed__handshake="10m")
     line = open_line(seed, keep)
     splice(seed, keep, line)
-    assert calls(seed, keep, 513) == ["ringing"] * 512 + ["full"]
+    assert calls(seed, keep, 65) == ["ringing"] * 64 + ["full"]
+
+
+@pytest.mark.parametrize("announced, allowed", [(3, 3), (2**32, 512)])
+def test_a_member_may_announce_up_to_512_rings(net, keep, announced, allowed):
+    seed, = start_seeds(net, seed__handshake="10m")
+    open_line(seed, keep, rings=announced)
+    assert calls(seed, keep, allowed + 1) == ["ringing"] * allowed + ["full"]
 
 
 @pytest.mark.parametrize("limit", [resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC])
