@@ -242,7 +242,7 @@ EXPECTED["0.9.0"] = {
     "test_calls.py::test_any_web_server_can_answer":
         "it compares the request line, which now says HTTP/1.1; answers in HTTP/1.0 still work",
     "test_calls.py::test_a_program_that_never_answers_harms_nobody_else":
-        "it expects the daemon to refuse the 65th query, which now has one of 128 places",
+        "it expects the daemon to refuse a 65th query of another name, which now has a place",
     "test_deploy_trial.py::test_a_full_disk_is_measured_and_not_read_from_the_error":
         "as with 0.8.0, a trial moves on if prepare names a full disk",
     **dict.fromkeys(["test_name_server.py::test_a_machine_reboots_without_a_name_server",
@@ -257,7 +257,7 @@ EXPECTED["0.10.0"] = dict.fromkeys((
     "test_concurrent_calls.py::test_a_call_without_a_caller_runs_until_its_place_is_needed"
     "[ask_as_another_user]",
     "test_concurrent_calls.py::test_async_queries_wait_for_their_turn_and_for_a_place",
-), "it expects the daemon to refuse the 65th query, which now has one of 128 places")
+), "it expects the daemon to refuse a 65th query of another name, which now has a place")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.

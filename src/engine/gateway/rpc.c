@@ -188,14 +188,10 @@ static enum rpc_status dispatch(struct rpc_call *c)
 enum rpc_status rpc_run(struct rpc_call *c)
 {
 	enum rpc_verb verb = c->request->verb;
-	bool asks = verb >= RPC_CONFIRM;
 	enum rpc_status status;
 
-	if (!rpc_take_place(c)) /* AsyncPeer looks for "already serving" */
-		return rpc_fail(c, RPC_UNAVAILABLE,
-				"the daemon is already serving %d %s",
-				asks ? RPC_ASKS_MAX : RPC_OTHERS_MAX,
-				asks ? "queries and receipts" : "publishers");
+	if (!rpc_take_place(c))
+		return RPC_UNAVAILABLE;
 	if (clock_ms() > c->request->deadline_ms)
 		status = rpc_fail(c, RPC_UNAVAILABLE,
 				  "the call reached the daemon after its time "

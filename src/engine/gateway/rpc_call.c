@@ -28,24 +28,53 @@ enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 	return status;
 }
 
-bool rpc_take_place(struct rpc_call *c)
+/* Returns whether k counts. With a name, only the queries of that name do. */
+static bool counts(const struct rpc_call *k, const char *name)
 {
-	struct rpc_call **list = &places[c->request->verb >= RPC_CONFIRM], *k;
-	int taken, most = list == places ? RPC_OTHERS_MAX : RPC_ASKS_MAX;
+	return name == NULL || (k->request->verb == RPC_QUERY &&
+				strcmp(k->request->name, name) == 0);
+}
 
-	mutex_lock(&mu);
-	LL_COUNT(*list, k, taken);
+/* Returns whether fewer than `most` calls count, if need be after displacing
+ * one whose client has gone. */
+static bool make_room(struct rpc_call **list, const char *name, int most)
+{
+	struct rpc_call *k;
+	int taken = 0;
+
+	for (k = *list; k != NULL; k = k->next)
+		taken += counts(k, name);
 	for (k = *list; k != NULL && taken >= most; k = k->next) {
-		if (poll(&k->client.hang_up, 1, 0) > 0) {
+		if (counts(k, name) && poll(&k->client.hang_up, 1, 0) > 0) {
 			k->client.displaced = true;
 			LL_DELETE(*list, k);
 			taken--;
 		}
 	}
-	if (taken < most)
-		LL_APPEND(*list, c);
-	mutex_unlock(&mu);
 	return taken < most;
+}
+
+bool rpc_take_place(struct rpc_call *c)
+{
+	const struct rpc_request *q = c->request;
+	bool asks = q->verb >= RPC_CONFIRM, placed = false;
+	int most = asks ? RPC_ASKS_MAX : RPC_OTHERS_MAX;
+	const char *what = asks ? "queries and receipts" : "publishers";
+
+	mutex_lock(&mu);
+	if (q->verb == RPC_QUERY &&
+	    !make_room(&places[asks], q->name, RPC_ONE_NAME_MAX))
+		most = RPC_ONE_NAME_MAX;
+	else
+		placed = make_room(&places[asks], NULL, most);
+	if (placed)
+		LL_APPEND(places[asks], c);
+	mutex_unlock(&mu);
+	if (!placed) /* AsyncPeer looks for "already serving" */
+		(void)rpc_fail(c, RPC_UNAVAILABLE,
+			       "the daemon is already serving %d %s", most,
+			       what);
+	return placed;
 }
 
 void rpc_free_place(struct rpc_call *c)

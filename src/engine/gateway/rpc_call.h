@@ -10,6 +10,9 @@
 /* Places for calls that wait for members: 64 for an AsyncPeer, and as many for
  * the handlers of its queries. */
 #define RPC_ASKS_MAX 128
+/* A program takes no more queries of one name. A further one could end as
+ * `busy`, whereas a refused one is retried. */
+#define RPC_ONE_NAME_MAX 64
 #define RPC_OTHERS_MAX 64
 #define RPC_CALLS_MAX (RPC_ASKS_MAX + RPC_OTHERS_MAX)
 
@@ -35,8 +38,9 @@ struct rpc_call {
 /* Sets the reason, and returns the status. */
 enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 			 const char *fmt, ...) PRINTF_LIKE(3, 4);
-/* Takes a place among the running calls. If all are taken, it cancels the oldest
- * call whose client has gone. Returns false if there is none. */
+/* Takes a place among the running calls. If all are taken, it cancels the
+ * oldest call whose client has gone. If there is none, it sets the reason and
+ * returns false. */
 bool rpc_take_place(struct rpc_call *c);
 void rpc_free_place(struct rpc_call *c);
 /* Returns whether the daemon is stopping, or the client has left. */

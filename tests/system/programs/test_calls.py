@@ -172,6 +172,8 @@ def test_a_program_that_never_answers_harms_nobody_else(net, seedpeer, sockets, 
         for _ in range(CALLS_MAX):
             stuck.append(pool.submit(peer.query, "mute", machine="office", timeout=10 * T))
             enter(mute.accept()[0])
+        with pytest.raises(BlockingIOError, match="already serving 64"):
+            peer.query("mute", machine="office")
         assert peer.query("ping")
         assert peer.publish("tea", sender="till", number=1).seq == 1
         assert shop.run("query", "ping").returncode == 0

@@ -145,10 +145,16 @@ def test_the_timeout_goes_on_after_the_turn_and_the_default_begins_there(shop, s
     async def use(peer):
         shop.down()
         monkeypatch.setattr(seedpeer._Handle, "sender", note)
+        holders = [asyncio.ensure_future(peer.publish("tea", timeout=10 * T)) for _ in range(16)]
+        calls = asyncio.gather(*(peer.publish("tea") for _ in range(32)),
+                               peer.last_number("till", timeout=T), peer.last_number("till"),
+                               return_exceptions=True)
+        await asyncio.sleep(0)  # all have begun, however long that took
+        await asyncio.sleep(0.7)
         began = time.monotonic()
-        ends = await asyncio.gather(*(peer.publish("tea") for _ in range(32)),
-                                    peer.last_number("till", timeout=T), peer.last_number("till"),
-                                    return_exceptions=True)
+        for holder in holders:
+            holder.cancel()
+        ends = await calls
         assert all("not begun" not in str(end) for end in ends)
         assert time.monotonic() - began > 0.7
     run(seedpeer, use, wait=0.5)
@@ -302,10 +308,10 @@ def ask_as_another_user(host, name):
     return link
 
 
-def fill_places(stack, host, mute, ask):
+def fill_places(stack, host, mute, ask, names=("mute", "slow") * TURNS):
     """Returns the callers' connections, and those of their queries at the program."""
     callers, queries = [], []
-    for name in ["mute", "slow"] * TURNS:
+    for name in names:
         callers.append(stack.enter_context(ask(host, name)))
         queries.append(stack.enter_context(mute.accept()[0]))
     return callers, queries
@@ -335,6 +341,40 @@ def test_a_call_without_a_caller_runs_until_its_place_is_needed(shop, mute, seed
         wait_until(lambda: ended(queries))
         assert peer.query("ping")
         holds(lambda: ended(queries) == [5], 0.3)
+
+
+def test_a_query_displaces_only_one_of_its_name_while_other_places_are_free(shop, mute, seedpeer):
+    with contextlib.ExitStack() as stack:
+        callers, queries = fill_places(stack, shop, mute, ask_over_http,
+                                       ["slow"] + ["mute"] * TURNS)
+        callers[0].close()
+        peer = stack.enter_context(seedpeer.Peer({"wait": T, "receive": False}))
+        with pytest.raises(BlockingIOError, match="already serving 64"):
+            peer.query("mute")
+        assert peer.query("ping")
+        callers[5].close()
+        stack.enter_context(ask_over_http(shop, "mute"))
+        wait_until(lambda: ended(queries) == [5])
+
+
+@pytest.mark.parametrize("in_handler", [False, True])
+def test_async_queries_start_in_order_whatever_their_names(shop, seedpeer, monkeypatch, in_handler):
+    async def note(steps, *_):
+        started.append(steps.args[1])
+        await asyncio.sleep(0)
+    started = []
+
+    async def use(peer):
+        await peer.serve("total")
+        total = asyncio.ensure_future(peer.query("total"))
+        query = await peer.receive()
+        if not in_handler:
+            query.reply()
+        monkeypatch.setattr(seedpeer, "_call_daemon", note)
+        await asyncio.gather(*(peer.query("sale" if n < 300 else "close", n) for n in range(301)))
+        assert (not in_handler or query.reply()) and await total
+    run(seedpeer, use)
+    assert started == list(range(301))
 
 
 def test_async_queries_wait_for_their_turn_and_for_a_place(shop, mute, seedpeer):
@@ -386,7 +426,7 @@ def test_a_handler_does_not_make_a_program_busy(shop, mute, seedpeer):
         reports = [asyncio.ensure_future(peer.query("mute", timeout=10 * T)) for _ in range(TURNS)]
         await asyncio.sleep(0)
         with pytest.raises(BlockingIOError, match="not begun"):
-            await peer.query("mute", timeout=0.1)
+            await peer.query("mute", machine="shop", timeout=0.1)
         query.reply()
         peer.stop()
         await kinds(total, *reports)
