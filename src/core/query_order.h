@@ -6,10 +6,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* How long a program works on the queries of one name, smoothed. Concurrent
+#define WORK_SAMPLES 8
+
+/* How long a program has worked on the latest queries of one name. Concurrent
  * updates may lose a sample. */
 struct work_time {
-	atomic_int mean_ms, deviation_ms;
+	atomic_int samples_ms[WORK_SAMPLES]; /* the latest first; 0: none */
+	atomic_int usual_ms, margin_ms;      /* 0 until there are several */
 };
 
 struct query_turn {

@@ -41,8 +41,11 @@ TEST(each_queue_has_its_order)
 		{ 100, { { 16000, 30000 }, { 15000, 18000 } }, "ab" },
 		/* too late */
 		{ 200,
-		  { { 1900, 2000 }, { 1850, 2000 }, { 1000, 2000 } },
+		  { { 1900, 2000 }, { 1850, 2000 }, { 1500, 2000 } },
 		  "cab" },
+		{ 200, { { 2100, 2000 }, { 0, 2000 } }, "ba" },
+		/* probably too late, but the attempt harms nobody */
+		{ 200, { { 1850, 2000 }, { 1000, 2000 } }, "ab" },
 		{ 200, { { 1700, 2000 }, { 0, 2000 } }, "ab" },
 		{ 200, { { 5000, 2000 }, { 0, 2000 } }, "Ab" },
 		/* an older daemon tells no time */
@@ -54,7 +57,8 @@ TEST(each_queue_has_its_order)
 		struct work_time work = { 0 };
 		char order[5] = "";
 
-		work_time_note(&work, rows[i].work_ms);
+		for (int k = 0; k < WORK_SAMPLES; k++)
+			work_time_note(&work, rows[i].work_ms);
 		for (size_t k = 0; rows[i].order[k] != '\0'; k++) {
 			turns[k] = (struct query_turn){
 				.work = &work,
@@ -72,6 +76,39 @@ TEST(each_queue_has_its_order)
 			fail_msg("row %zu: %s", i, order);
 	}
 	assert_null(query_order_next(NULL, NOW));
+}
+
+TEST(a_few_slow_answers_make_no_query_hopeless)
+{
+	static const struct {
+		int took_ms[WORK_SAMPLES];
+		bool keeps_order;
+	} rows[] = {
+		{ { 2000 }, true },
+		{ { 2000, 2000, 2000 }, true },
+		{ { 100, 100, 100, 2000 }, true },
+		{ { 100, 100, 100, 100, 100, 9000, 9000, 9000 }, true },
+		{ { 1, 500, 500, 500, 500, 500, 500, 500 }, true },
+		{ { 2000, 2000, 2000, 2000 }, false },
+		{ { 100, 100, 100, 2000, 2000, 2000, 2000, 2000 }, false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct work_time work = { 0 };
+		struct query_turn fresh = { .work = &work,
+					    .arrived_ms = NOW,
+					    .within_ms = 4000 };
+		struct query_turn old = { .next = &fresh,
+					  .work = &work,
+					  .arrived_ms = NOW - 3000,
+					  .within_ms = 4000 };
+
+		for (int k = 0; k < WORK_SAMPLES && rows[i].took_ms[k] > 0; k++)
+			work_time_note(&work, rows[i].took_ms[k]);
+		if ((query_order_next(&old, NOW) == &old) !=
+		    rows[i].keeps_order)
+			fail_msg("row %zu", i);
+	}
 }
 
 /* Returns the percentage of a program's answers that come in time, if queries
