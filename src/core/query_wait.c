@@ -6,15 +6,21 @@
 #define RECENT_MS 60000 /* older answers say nothing about the next ones */
 #define COUNT_MAX 64    /* then the intervals so far lose half their weight */
 
+/* The first answer will take as long as the quickest one did before. Later,
+ * durations say nothing, because queries may queue in the program. */
 void answer_pace_resume(struct answer_pace *p, int64_t now_ms)
 {
 	if (now_ms - p->since_ms > RECENT_MS)
 		*p = (struct answer_pace){ 0 };
+	p->last_ms = MAX(p->last_ms, p->least_ms);
+	p->least_ms = 0;
 	p->since_ms = now_ms;
 }
 
-void answer_pace_note(struct answer_pace *p, int64_t now_ms)
+void answer_pace_note(struct answer_pace *p, int64_t now_ms, int64_t took_ms)
 {
+	if (p->least_ms == 0 || took_ms < p->least_ms)
+		p->least_ms = MAX(took_ms, 1);
 	p->last_ms = now_ms - p->since_ms;
 	p->since_ms = now_ms;
 	p->sum_ms += MIN(p->last_ms, RECENT_MS);

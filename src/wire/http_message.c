@@ -12,6 +12,7 @@
 #define WITHIN "Seedpeer-Within-Ms"
 #define NO_CANCEL "Seedpeer-No-Cancel"
 #define LENGTH "Content-Length"
+#define LENGTHS_DIFFER (SIZE_MAX / 2 + 1) /* as body_bytes */
 
 static bool is_blank(char c)
 {
@@ -71,9 +72,10 @@ static bool read_header(struct plain_text line, struct http_message *m)
 	}
 	if (ascii_casecmp(name, LENGTH) != 0)
 		return true;
-	if (!decimal_read(value.at, value.n, SIZE_MAX / 2, &length) ||
-	    (m->body_bytes != HTTP_MESSAGE_OPEN && m->body_bytes != length))
+	if (!decimal_read(value.at, value.n, SIZE_MAX / 2, &length))
 		return false;
+	if (m->body_bytes != HTTP_MESSAGE_OPEN && m->body_bytes != length)
+		length = LENGTHS_DIFFER;
 	m->body_bytes = (size_t)length;
 	return true;
 }
@@ -100,6 +102,8 @@ enum err http_message_parse(const char *text, size_t n, struct http_message *m)
 		} else if (m->status / 100 == 1) {
 			*m = empty;
 			start = at;
+		} else if (m->body_bytes == LENGTHS_DIFFER && !m->chunked) {
+			return ERR_SYNTAX;
 		} else {
 			m->head_bytes = at;
 			return ERR_OK;

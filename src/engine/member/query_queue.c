@@ -95,13 +95,13 @@ bool query_queue_enter(size_t entry, struct socket_limits limits)
 	return entered;
 }
 
-void query_queue_leave(size_t entry, bool answered)
+void query_queue_leave(size_t entry, bool answered, int64_t entered_ms)
 {
 	struct queue *q = &queues[entry];
 
 	mutex_lock(&turns_mu);
 	if (answered)
-		answer_pace_note(&q->pace, clock_ms());
+		answer_pace_note(&q->pace, clock_ms(), clock_ms() - entered_ms);
 	q->taken--;
 	wake_first(q);
 	mutex_unlock(&turns_mu);

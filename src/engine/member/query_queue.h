@@ -8,6 +8,6 @@
 
 /* Takes a place, and blocks while core/query_wait.h allows it. False: busy. */
 bool MUST_CHECK query_queue_enter(size_t entry, struct socket_limits limits);
-void query_queue_leave(size_t entry, bool answered);
+void query_queue_leave(size_t entry, bool answered, int64_t entered_ms);
 
 #endif

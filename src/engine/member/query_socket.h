@@ -9,7 +9,8 @@
 /* When to stop waiting. */
 struct socket_limits {
 	int64_t deadline_ms;
-	int stop_fd; /* once it is readable */
+	int stop_fd;      /* once it is readable */
+	int64_t asker_ms; /* when the asker stops waiting; 0: none */
 };
 
 /* Sends the request. Fills in the output and the errors of *end. */

@@ -3,11 +3,14 @@ tests/soak/soak_web_servers.py."""
 
 import contextlib
 import re
+import select
 import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from journal_host import JournalHost
+from net import wait_until
 from web_office import CUT, office  # noqa: F401
 
 OK = b"HTTP/1.1 200 OK\r\n"
@@ -22,9 +25,9 @@ WHILE_OPEN = [
     (OK + b"Content-Length: 1\r\n" + CHUNKS + TEA, "tea", "", False),
     (b"HTTP/1.1 100 Continue\r\n\r\n" + OK + b"Content-Length: 3\r\n\r\ntea", "tea", "", False),
     (EMPTY + b"Content-Length: 3\r\n\r\ntea", "tea", "", False),
-    (EMPTY + b"Content-Length: 3\r\n\r\n", "", "", False),
-    (EMPTY + CHUNKS + b"3\r\ntea\r\n", "tea", "", False),
-    (b"HTTP/1.1 304 Not Modified\r\n\r\n", "", "HTTP status 304\n", False),
+    (EMPTY + b"Content-Length: 0\r\n\r\n", "", "", False),
+    (EMPTY + CHUNKS + TEA, "tea", "", False),
+    (OK + b"Content-Length: 0\r\nContent-Length: 3\r\n" + CHUNKS + TEA, "tea", "", False),
     (OK + b"Content-Length: 3\r\nContent-Length: 2\r\n\r\ntea", "", BAD_HEADER, False),
     (b"HTTP/1.1 404 Not Found\r\n" + CHUNKS + TEA, "tea", "HTTP status 404\n", False),
     (OK + CHUNKS + b"1\r\nx\r\n" * FULL + b"0\r\n\r\n", "x" * FULL, "", False),
@@ -36,7 +39,11 @@ THEN_CLOSED = [
     (b"", "", "the program gave no answer\n", False),
     (OK, "", CUT, False),
     (EMPTY, "", CUT, False),
-    (EMPTY + b"Content-Length: 4\r\n\r\ntea", "tea", "", False),
+    (EMPTY + b"Content-Length: 3\r\n\r\n", "", "", False),
+    (EMPTY + CHUNKS, "", "", False),
+    (b"HTTP/1.1 304 Not Modified\r\nContent-Length: 3\r\n\r\n", "", "HTTP status 304\n", False),
+    (EMPTY + b"Content-Length: 4\r\n\r\ntea", "", CUT, False),
+    (EMPTY + CHUNKS + b"3\r\n", "", CUT, False),
     (OK + b"Content-Length: 4\r\n\r\ntea", "", CUT, False),
     (OK + CHUNKS + b"3\r\ntea\r\n", "", CUT, False),
     (OK + CHUNKS + b"ffffffff\r\n" + b"x" * FULL, "", CUT, False),
@@ -67,6 +74,27 @@ def test_only_a_whole_answer_is_ok_and_a_failure_names_its_cause(office):  # noq
             assert (got["result"], got["status"]) == (("ok", 0) if errors == "" else ("failed", 1))
             assert (got["data"], got.get("stderr", ""), got["truncated"]) == (
                 data, errors or "", truncated)
+
+
+def test_a_204_waits_for_its_body_as_long_as_the_asker_can(office):  # noqa: F811
+    def ask(wait, body):
+        asking = pool.submit(office.run, "query", "price", "--wait", wait)
+        wait_until(lambda: asking.done() or select.select([server], [], [], 0)[0])
+        if asking.done():
+            return asking.result()
+        with server.accept()[0] as link:
+            with contextlib.suppress(ConnectionError):
+                link.recv(1000)
+                link.sendall(EMPTY + b"Content-Length: 6\r\n\r\n")
+                time.sleep(0.6)
+                link.sendall(body)
+            return asking.result()
+
+    with socket.socket(socket.AF_UNIX) as server, ThreadPoolExecutor(1) as pool:
+        server.bind(office.path)
+        server.listen()
+        assert b"oolong" in ask("60", b"oolong").stdout
+        wait_until(lambda: ask("2", b"").returncode == 0)  # a pause of this machine fails one
 
 
 def test_check_warns_of_a_word_after_the_socket(net, seed):
