@@ -75,3 +75,12 @@ def test_rings_wait_and_their_callers_are_not_evicted(net, keep):
     for call in calls:
         inner = noise.Keyed(call.sock.raw, client.membership.key, noise.TO_PEER)
         assert answers(client.Conn(sock=inner))
+
+
+def test_an_urgent_byte_is_part_of_the_handshake(net, keep):
+    """Otherwise the handshake would seem to wait for the processor, and hold up all newcomers."""
+    *_, address = open_office(net, "no")
+    hello = noise.Handshake(client.membership.key, noise.TO_PEER).first()
+    sock = keep(socket.create_connection(client.split_address(address), client.TIMEOUT))
+    sock.sendall(hello, socket.MSG_OOB)
+    assert sock.recv(1)
