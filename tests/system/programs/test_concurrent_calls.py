@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import json
 import os
 import select
@@ -416,6 +417,22 @@ def test_a_handler_asks_although_its_program_has_no_turn_left(shop, mute, seedpe
         await kinds(*reports)
     with contextlib.ExitStack() as stack:
         run(seedpeer, use)
+
+
+def test_an_answered_query_lets_no_call_skip_the_line(shop, mute, seedpeer):
+    async def use(peer):
+        await peer.serve("total")
+        total = asyncio.ensure_future(peer.query("total", timeout=10 * T))
+        query = await peer.receive()
+        assert query.reply() and await total
+        reports = [asyncio.ensure_future(peer.query("mute", timeout=10 * T)) for _ in range(TURNS)]
+        await asyncio.sleep(0)
+        with pytest.raises(BlockingIOError, match="not begun"):
+            await peer.query("ping", timeout=0.1)
+        peer.stop()
+        await kinds(*reports)
+    gc.collect()  # other tests may have left unanswered queries
+    run(seedpeer, use)
 
 
 def test_a_handler_does_not_make_a_program_busy(shop, mute, seedpeer):

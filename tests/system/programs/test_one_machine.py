@@ -135,6 +135,16 @@ def test_the_seed_says_nothing_of_others_unless_the_name_has_another_address(net
     assert [m[3] for m in page["members"]] == ["till"] and "machines" not in page.fields
 
 
+def test_the_error_for_other_tags_can_suggest_any_member(net):
+    net.start_seeds(1)
+    office, till = gather(net, machine(net, "office", peer__tags="role=web"), machine(net, "till"))
+    switch_off(net, office)
+    net.peer(settings={"peer.name": "office"}, port=office.port, wait=True)
+    net.peer(settings={"peer.name": "Office"}, wait=True)
+    done = till.run("query", "ping", "--machine", "office", "--tag", "role=web")
+    assert done.returncode != 0 and b"did you mean Office?" in done.stderr
+
+
 @pytest.mark.parametrize("stranger", [{"peer__name": "depot"}, {"peer__network": "other"}])
 def test_a_stranger_at_its_address_runs_nothing(net, open_peer, stranger):
     _, office, till = office_and_till(net, peer__network="chain")

@@ -58,21 +58,77 @@ def test_a_query_waits_for_a_place_while_the_program_answers(office):  # noqa: F
         assert b"busy" in ask().result().stdout and not has_come()
 
 
-def test_the_library_takes_a_short_query_first_and_a_hopeless_one_last(
-        office, seedpeer, monkeypatch):  # noqa: F811
-    def send(data, within_ms, more=""):
+def test_a_program_whose_queries_time_out_is_stuck(office, seedpeer, monkeypatch):  # noqa: F811
+    def has_come(timeout=0):
+        return bool(select.select([server], [], [], timeout)[0])
+
+    def take():
+        """The daemon may free a place only after its asker has returned."""
+        asking = None
+        while not has_come(0.002):
+            if asking is None or asking.done():
+                asking = pool.submit(peer.query, "price", timeout=10 * T)
+        return stack.enter_context(server.accept()[0])
+
+    def is_busy_at_once():
+        """A pause of this machine looks like a wait, so this may fail."""
+        list(pool.map(lambda _: peer.query("price", timeout=1.2), range(2)))
+        while has_come():
+            server.accept()[0].close()
+        links, began = [take(), take()], time.monotonic()
+        results = [member.result for member in peer.query("price", timeout=10 * T).members]
+        for link in links:
+            link.close()
+        return results == ["busy"] and time.monotonic() - began < 0.5
+
+    monkeypatch.chdir(office.directory)
+    with seedpeer.Peer({"wait": T, "receive": False}) as peer, \
+            ThreadPoolExecutor(2 * PLACES) as pool, contextlib.ExitStack() as stack:
+        server = stack.enter_context(socket.socket(socket.AF_UNIX))
+        server.bind(office.path)
+        server.listen(PLACES)
+        server.settimeout(T)
+        for _ in range(PLACES - 2):
+            take()
+        wait_until(is_busy_at_once, 20)
+
+
+@pytest.fixture
+def program(office, seedpeer, monkeypatch):  # noqa: F811
+    """Yields a Peer that serves `price`, and a function that queues a query there."""
+    def connect(data, within_ms, more=""):
         link = stack.enter_context(socket.socket(socket.AF_UNIX))
         link.connect(office.path)
         link.sendall(f"POST /price HTTP/1.1\r\nSeedpeer-Within-Ms: {within_ms}\r\n{more}"
                      f"Content-Length: {len(data)}\r\n\r\n{data}".encode())
         return link
 
+    def send(*query):
+        connect(*query)
+        assert connect("", "1\r\ninvalid").recv(1) == b""  # so it has read the query
+
     monkeypatch.chdir(office.directory)
     with seedpeer.Peer({"wait": T, "receive": False}) as peer, contextlib.ExitStack() as stack:
         peer.serve("price")
-        send("late", 1)
-        send("long", 3_600_000)
-        send("short", 2, "Seedpeer-No-Cancel: yes\r\n")
-        assert send("", "1\r\ninvalid").recv(1) == b""  # so it has read the others
-        time.sleep(0.01)
-        assert [peer.receive(T).data for _ in range(3)] == [b"short", b"long", b"late"]
+        yield peer, send
+
+
+def test_the_library_takes_a_short_query_first_and_a_hopeless_one_last(program):
+    peer, send = program
+    send("late", 1)
+    send("long", 3_600_000)
+    send("short", 2, "Seedpeer-No-Cancel: yes\r\n")
+    time.sleep(0.01)
+    assert [peer.receive(T).data for _ in range(3)] == [b"short", b"long", b"late"]
+
+
+def test_the_library_learns_how_long_the_program_needs(program):
+    peer, send = program
+    send("slow", 3_600_000)
+    query = peer.receive(T)
+    time.sleep(0.6)
+    query.reply()
+    send("late", 800)
+    send("long", 3_600_000)
+    time.sleep(0.6)
+    assert [peer.receive(T).data for _ in range(2)] == [b"long", b"late"]

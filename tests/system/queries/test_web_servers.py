@@ -103,3 +103,16 @@ def test_check_warns_of_a_word_after_the_socket(net, seed):
     done = host.run("check")
     assert done.returncode == 0 and b"stock" not in done.stderr
     assert b"[queries] price ignores the words after its socket" in done.stderr
+
+
+@pytest.mark.parametrize("options", [[], ["--no-cancel"]])
+def test_the_headers_tell_how_long_the_asker_waits(office, options):  # noqa: F811
+    with ThreadPoolExecutor(1) as pool, socket.socket(socket.AF_UNIX) as server:
+        server.bind(office.path)
+        server.listen()
+        server.settimeout(60)
+        pool.submit(office.run, "query", "price", "--wait", "30", *options)
+        with server.accept()[0] as link:
+            request = link.recv(1000)
+    assert 1000 < int(re.search(rb"\r\nSeedpeer-Within-Ms: (\d+)\r\n", request)[1]) < 40000
+    assert (b"\r\nSeedpeer-No-Cancel: yes\r\n" in request) == bool(options)
