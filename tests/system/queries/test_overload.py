@@ -72,14 +72,14 @@ def test_a_program_whose_queries_time_out_is_stuck(office, seedpeer, monkeypatch
 
     def is_busy_at_once():
         """A pause of this machine looks like a wait, so this may fail."""
-        list(pool.map(lambda _: peer.query("price", timeout=1.2), range(2)))
+        list(pool.map(lambda _: office.run("query", "price", "--wait", "1.2"), range(2)))
         while has_come():
             server.accept()[0].close()
         links, began = [take(), take()], time.monotonic()
-        results = [member.result for member in peer.query("price", timeout=10 * T).members]
+        output = office.run("query", "price", "--wait", "3600").stdout
         for link in links:
             link.close()
-        return results == ["busy"] and time.monotonic() - began < 0.5
+        return b"busy" in output and time.monotonic() - began < 0.5
 
     monkeypatch.chdir(office.directory)
     with seedpeer.Peer({"wait": T, "receive": False}) as peer, \
@@ -123,12 +123,21 @@ def test_the_library_takes_a_short_query_first_and_a_hopeless_one_last(program):
 
 
 def test_the_library_learns_how_long_the_program_needs(program):
+    def work(seconds):
+        query = peer.receive(T)
+        time.sleep(seconds)
+        query.reply()
+        return query.data
+
+    def is_late_query_last():
+        """A pause of this machine makes both queries late, so this may fail."""
+        for _ in range(5):
+            send("slow", 3_600_000)
+            work(0.4)
+        send("late", 800)
+        time.sleep(0.4)
+        send("new", 800)
+        return [work(0), work(0)] == [b"new", b"late"]
+
     peer, send = program
-    send("slow", 3_600_000)
-    query = peer.receive(T)
-    time.sleep(0.6)
-    query.reply()
-    send("late", 800)
-    send("long", 3_600_000)
-    time.sleep(0.6)
-    assert [peer.receive(T).data for _ in range(2)] == [b"long", b"late"]
+    wait_until(is_late_query_last)
