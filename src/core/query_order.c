@@ -1,5 +1,6 @@
 #include "core/query_order.h"
 
+#include <stddef.h>
 #include <sys/param.h>
 
 #define SAMPLES_MIN 4
