@@ -65,6 +65,8 @@ int64_t behind_patience_ms(const struct step *s, const struct origin *r,
 	int64_t ms = pull_ask_after(s->n);
 	uint64_t lag = lag_of(s, r);
 
+	if (!trail_is_possible(s))
+		return ms;
 	if (announced ? r->fetched : parent_is_slow(s, r, lag))
 		return 0;
 	if (lag <= MUCH_BYTES)
