@@ -58,7 +58,7 @@ struct want_backlog {
 	int64_t tried_ms; /* time of the last retry */
 };
 
-/* What a trailing neighbor lacks of one run: the messages from `next` on. */
+/* The messages of one run that a trailing neighbor lacks, from `next` on. */
 struct lag {
 	struct identity run;
 	uint64_t first, next; /* first .. next - 1 were sent without a gap */

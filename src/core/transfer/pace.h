@@ -56,7 +56,7 @@ bool rate_is_low(uint64_t rate);
 int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
 		     int64_t now_ms);
 
-/* What a relayed machine has sent of a file, to one taker or to all. */
+/* The progress of a relayed machine in sending a file, to one taker or all. */
 struct taken {
 	int64_t since_ms;
 	uint64_t bytes;

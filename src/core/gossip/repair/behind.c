@@ -51,7 +51,7 @@ static bool parent_is_slow(const struct step *s, const struct origin *r,
 
 	if (is_overtaken(s, lag))
 		return true;
-	/* Nobody is ahead of the publisher: then this peer is the slow one. */
+	/* A publisher cannot lag, so behind it this peer is the slow one. */
 	return lag > much && s->now - r->awaited_ms > OVERDUE_MS &&
 	       !identity_equal(&s->n->links[r->parent].info.id, &r->id);
 }

@@ -1,4 +1,4 @@
-/* What the links tell about this machine's uplink (R30). */
+/* Tests through the links whether this machine's uplink is idle (R30). */
 #ifndef MEMBER_HUB_UPLINK_H
 #define MEMBER_HUB_UPLINK_H
 
