@@ -224,6 +224,9 @@ static void prune(struct step *s, struct origin *r, uint8_t slot)
 	link_set bit = link_bit(slot);
 
 	r->eager = (link_set)(r->eager & ~bit);
+	/* It stops sending, so it must not replace the parent later. */
+	if (r->rival == slot)
+		r->rival = LINK_NONE;
 	if (is_told(s, r, slot))
 		return;
 	if (r->pruned == 0)

@@ -22,18 +22,23 @@ static uint64_t size_of_each(const struct stored *e)
 	return store_size(&e->v) / slice_count(&e->v);
 }
 
-/* Estimates how much of the store the run's newer, announced messages take. */
-static uint64_t lag_of(const struct step *s, const struct origin *r)
+/* Estimates how much of the store the run's messages after `seq` take, up to
+ * `last`. */
+static uint64_t distance(const struct step *s, const struct origin *r,
+			 uint64_t seq, uint64_t last)
 {
 	const struct store *store = &s->g->store;
-	uint64_t position = behind_position(r);
 
-	if (r->held_newest == NULL || r->announced <= position ||
-	    !trail_is_possible(s))
+	if (r->held_newest == NULL || last <= seq || !trail_is_possible(s))
 		return 0;
-	return MIN(r->announced - position, store->count_max) *
+	return MIN(last - seq, store->count_max) *
 	       larger(size_of_each(r->held_newest),
 		      store->bytes_max / store->count_max);
+}
+
+static uint64_t lag_of(const struct step *s, const struct origin *r)
+{
+	return distance(s, r, behind_position(r), r->announced);
 }
 
 /* An outbox can be on its way without any neighbor being slow. */
@@ -72,6 +77,24 @@ int64_t behind_patience_ms(const struct step *s, const struct origin *r,
 	if (lag <= MUCH_BYTES)
 		return ms;
 	return MAX(ms, r->trails ? most_ms : MIN(most_ms, ms + RESEND_MS));
+}
+
+/* One slow link makes TO1 longer than a fast stream takes to pass through the
+ * store. And a peer that is sent nothing announces nothing, so its neighbors
+ * would not know that they must wait for it. */
+void behind_on_have(struct step *s, const struct origin *r, uint8_t slot,
+		    uint64_t last)
+{
+	uint64_t far = s->g->store.bytes_max / FAR_PARTS;
+	struct wants *w = &s->g->wants;
+	struct want *t = wants_overlapping(w, &r->id, 1, last);
+
+	if (distance(s, r, behind_position(r), last) > far)
+		have_say_held(s, slot, r, behind_position(r));
+	for (; t != NULL && distance(s, r, t->first, last) > far; t = t->next)
+		if (t->graft && t->announced != 0 && t->tried == 0 &&
+		    t->rounds == 0 && !t->in_line)
+			wants_set_due(w, t, s->now);
 }
 
 void behind_on_news(struct step *s, struct origin *r, uint8_t slot,

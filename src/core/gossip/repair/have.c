@@ -289,7 +289,8 @@ static void tell_each(struct step *s, link_set to)
 }
 
 /* Who is behind is told of everything later, and till then keeps us from
- * settling anything. While this peer trails, neighbors wait for its progress. */
+ * settling anything. While this peer trails, neighbors wait for its progress.
+ */
 static bool concerns_all(const struct step *s)
 {
 	return s->g->reports ||
@@ -476,28 +477,34 @@ void have_hand_over(struct step *s)
 	forget_fresh(g);
 }
 
+void have_say_held(struct step *s, uint8_t slot, const struct origin *r,
+		   uint64_t seq)
+{
+	struct range *v;
+	struct span held;
+
+	if (!ranges_span(&r->held, seq, &held))
+		return;
+	v = effects_room(s->out, sizeof *v);
+	if (v == NULL)
+		return;
+	*v = (struct range){ r->id, held.first, held.last };
+	say(s, link_bit(slot), MSG_HAVE)->have.ranges =
+		(struct range_list){ v, 1 };
+	s->n->stats.have_sent++;
+}
+
 /* Who published waits to hear that it was taken, and may look for others who
  * are not there. */
 void have_confirm(struct step *s)
 {
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		const struct link_state *l = &s->n->links[i];
-		struct range *v;
-		struct origin *r;
-		struct span held;
+		const struct origin *r =
+			l->up ? origins_find(&s->g->origins, &l->info.id)
+			      : NULL;
 
-		if (!l->up)
-			continue;
-		r = origins_find(&s->g->origins, &l->info.id);
-		if (r == NULL ||
-		    !ranges_span(&r->held, ranges_newest(&r->held), &held))
-			continue;
-		v = effects_room(s->out, sizeof *v);
-		if (v == NULL)
-			continue;
-		*v = (struct range){ r->id, held.first, held.last };
-		say(s, link_bit(i), MSG_HAVE)->have.ranges =
-			(struct range_list){ v, 1 };
-		s->n->stats.have_sent++;
+		if (r != NULL)
+			have_say_held(s, i, r, ranges_newest(&r->held));
 	}
 }

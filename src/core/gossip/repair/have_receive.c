@@ -47,6 +47,12 @@ static void note_heard(struct origin *r, uint8_t slot)
 		r->heard = (link_set)(r->heard | link_bit(slot));
 }
 
+static bool ends_run(const struct range_list *list, size_t i)
+{
+	return i + 1 == list->n ||
+	       !identity_equal(&list->v[i].run, &list->v[i + 1].run);
+}
+
 void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct announcement a = { .link = slot, .graft = !m->all };
@@ -58,7 +64,8 @@ void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 		struct origin *r = origins_find(&s->g->origins, &v->run);
 		struct range left = *v;
 
-		/* While this peer fetches a backlog, nothing comes by itself. */
+		/* While this peer fetches a backlog, nothing comes by itself.
+		 */
 		a.due_ms = s->now;
 		if (!m->all && (r == NULL || !r->fetched || !r->trails))
 			a.due_ms += pull_ask_after(s->n);
@@ -76,6 +83,8 @@ void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 			refused = true;
 			want_backlog_add(s, slot, &left, a.graft);
 		}
+		if (r != NULL && !m->all && ends_run(&m->ranges, i))
+			behind_on_have(s, r, slot, v->last);
 	}
 	s->g->links[slot].have_ms = s->now;
 	s->n->stats.rejected += bad || refused;

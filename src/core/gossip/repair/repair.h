@@ -20,6 +20,9 @@ void have_known(struct step *s, const struct origin *r, uint64_t first,
 void have_hand_over(struct step *s);
 /* Then tells each neighbor which of its own messages are stored here. */
 void have_confirm(struct step *s);
+/* Announces the stored range that contains seq, if any, at once. */
+void have_say_held(struct step *s, uint8_t slot, const struct origin *r,
+		   uint64_t seq);
 /* Announces the whole store to a link. */
 void have_walk(struct step *s, uint8_t slot);
 void have_walk_on(struct step *s, uint8_t slot);
@@ -98,6 +101,8 @@ void answer_more(struct step *s, uint8_t slot);
 
 /* --- trail.c: neighbors that are slower than the stream ------------------- */
 
+#define FAR_PARTS 10 /* a tenth of the store is far behind */
+
 /* Lets the link trail, or notes its progress if it does already. */
 void trail_on_slow(struct step *s, uint8_t slot, uint64_t sent);
 /* Notes new, stored messages. Returns the links of `eager` that get them
@@ -128,6 +133,10 @@ uint64_t behind_position(const struct origin *r);
  * requested. `announced`: the parent has announced them. */
 int64_t behind_patience_ms(const struct step *s, const struct origin *r,
 			   bool announced);
+/* Notes that a neighbor has announced the run up to `last`. Missing messages
+ * far behind that become due, and the neighbor is told if this peer is. */
+void behind_on_have(struct step *s, const struct origin *r, uint8_t slot,
+		    uint64_t last);
 /* Notes a live message from the parent, or a requested one. If the link has
  * announced it before, this peer trails, and stops feeding the others once, so
  * that they look for a faster parent. */

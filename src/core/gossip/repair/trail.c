@@ -20,7 +20,6 @@
 #define LEAST_MS 1000     /* that a link trails */
 #define STOPPED_MS 500    /* see add_credit */
 #define HOLES_MAX (RANGES_SPANS_MAX / 4) /* that pass_lag may cause */
-#define FAR_PARTS 10 /* so much of the store is far behind */
 #define STORE_MIN_BYTES (UINT64_C(4) << 20)
 #define STORE_MIN_MESSAGES 16384
 

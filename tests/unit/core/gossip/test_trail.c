@@ -577,6 +577,55 @@ TEST(a_peer_that_trails_reports_its_progress_to_its_parent)
 	fixture_free(f);
 }
 
+TEST(a_peer_that_is_sent_nothing_reports_its_position_when_far_behind)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	struct identity from = other_run(1);
+
+	announce(f, HEALTHY, newest + 1, newest + 300);
+	assert_null(said_to(f, HEALTHY, MSG_HAVE, 0));
+	announce(f, HEALTHY, newest + 301, newest + 1000);
+	check_only(&said_to(f, HEALTHY, MSG_HAVE, 0)->have.ranges, &from, 1,
+		   newest);
+	announce(f, SLOW, 1, newest); /* or two such peers would never stop */
+	assert_null(said_to(f, SLOW, MSG_HAVE, 0));
+	fixture_free(f);
+}
+
+TEST(a_hole_is_requested_at_once_when_the_stream_is_far_ahead)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	struct identity from = other_run(1);
+
+	newest += BATCH;
+	stream(f);
+	announce(f, HEALTHY, 1, newest);
+	assert_null(said_to(f, HEALTHY, MSG_GET_DATA, 0));
+	stream_to(f, STORE_BYTES / 8);
+	announce(f, HEALTHY, 1, newest);
+	check_only(&said_to(f, HEALTHY, MSG_GET_DATA, 0)->get_data.ranges,
+		   &from, BATCH + 1, 2 * BATCH);
+	fixture_free(f);
+}
+
+TEST(a_pruned_link_does_not_replace_the_parent)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	hear_batch(f, HEALTHY, 1, newest + 1); /* it is ahead once */
+	newest += BATCH;
+	for (int i = 0; i < 20; i++) {
+		f->now += 20;
+		stream(f);
+	}
+	hear_batch(f, HEALTHY, 1, newest + 1 - BATCH);
+	assert_non_null(said_to(f, HEALTHY, MSG_PRUNE, 0));
+	hear_batch(f, HEALTHY, 1, newest + 1); /* this was on its way */
+	stream(f);
+	assert_null(said_to(f, 0, MSG_PRUNE, 0));
+	fixture_free(f);
+}
+
 TEST(a_peer_far_behind_waits_for_one_retransmission)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
@@ -608,9 +657,10 @@ TEST(a_peer_that_fetches_a_backlog_asks_for_new_announcements_at_once)
 static bool passes_over_parent(uint8_t announcer, uint64_t ahead)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
-	bool asks = false;
+	bool asks;
 
 	announce(f, announcer, newest + 1, newest + ahead);
+	asks = said_to(f, announcer, MSG_GET_DATA, 0) != NULL;
 	for (int i = 0; i < 10 && !asks; i++) {
 		stream(f);
 		asks = wait_said(f, MSG_GET_DATA, 50);
