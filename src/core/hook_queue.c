@@ -312,7 +312,8 @@ static uint64_t review_deletion(const struct hook_queue *q,
 		return MARK_DELETED;
 	if (q->marks_lost)
 		return MARK_UNFINISHED;
-	if (written && (v->first || repeated) && !v->late)
+	/* An upgrade may have dropped an unsigned row that the hook applied. */
+	if (written && (v->first || repeated) && !v->late && !v->sealed)
 		return MARK_DELETED;
 	return written && (v->local || !v->initial) ? MARK_UNFINISHED
 						    : v->handled;

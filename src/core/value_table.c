@@ -48,6 +48,11 @@ struct record value_record(const struct value *v)
 	return r;
 }
 
+size_t value_size(const struct value *v, bool with_seal)
+{
+	return v->size + (with_seal && v->sealed ? SEAL_BYTES : 0);
+}
+
 void table_free(struct value_table *t)
 {
 	for (size_t i = 0; i < slot_count(t); i++)
@@ -56,6 +61,7 @@ void table_free(struct value_table *t)
 	buf_free(&t->log);
 	buf_free(&t->blocks);
 	index_free(&t->index);
+	doubts_end(&t->doubts);
 }
 
 /* Marks the table as complete. Like table_note_refusal, it advances the serial,
@@ -273,7 +279,8 @@ static bool add_key(struct value_table *t, const struct record *r,
 	v->bucket = place.b[0];
 	v->cell = place.b[1] & (BUCKET_CELLS - 1U);
 	v->first = true;
-	v->initial = !t->complete;
+	/* The hook may have applied an unsigned row of a key in doubt. */
+	v->initial = !t->complete && !doubts_have(&t->doubts, key);
 	t->bytes += VALUE_OVERHEAD;
 	return true;
 }
@@ -297,6 +304,7 @@ static void count(struct value_table *t, struct record r, int sign)
 		t->machines += (size_t)sign;
 	} else {
 		t->live_bytes += bytes;
+		t->owned_bytes += is_owned_key(r.key) ? bytes : 0;
 		t->live += is_file_key(r.key) ? 0 : (uint64_t)sign;
 	}
 }
@@ -315,7 +323,7 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 	v->ran = old->ran;
 	v->late = old->late;
 	toggle_sum(t, old);
-	t->bytes -= old->size;
+	t->bytes -= value_size(old, true);
 	count(t, value_record(old), -1);
 	free(old);
 	slots(t)[slot] = v;
@@ -326,12 +334,13 @@ _Static_assert(RECORD_MAX <= 0xfffff, "value.size has 20 bits");
 static struct value *store(struct value_table *t, const struct record *r,
 			   uint32_t slot)
 {
-	struct value *v = malloc(sizeof *v + r->encoded.n);
+	struct value *v = malloc(sizeof *v + record_size(r));
 
 	t->log.failed = t->blocks.failed = false;
 	if (v != NULL)
 		*v = (struct value){ .id = hash_of(r->encoded.at, r->encoded.n),
 				     .size = r->encoded.n & 0xfffff,
+				     .sealed = r->sealed,
 				     .from = LINK_NONE };
 	if (v == NULL || !buf_reserve(&t->log, sizeof(struct change)) ||
 	    !buf_reserve(&t->blocks, sizeof(struct block)) ||
@@ -341,14 +350,14 @@ static struct value *store(struct value_table *t, const struct record *r,
 	}
 	if (slots(t)[slot] != v)
 		replace(t, slot, v);
-	memcpy(v->encoded, r->encoded.at, v->size);
+	memcpy(v->encoded, r->encoded.at, record_size(r));
 	v->serial = ++t->serial;
 	if (is_file_key(r->key))
 		t->file_serial = v->serial;
 	log_change(t, slot);
 	compact_log(t);
 	toggle_sum(t, v);
-	t->bytes += v->size;
+	t->bytes += record_size(r);
 	count(t, *r, 1);
 	if (r->version > t->newest && !is_machine_key(r->key))
 		t->newest = r->version;
@@ -370,6 +379,13 @@ static bool wins(const struct record *r, const struct value *old)
 	return memcmp(&id, &old->id, sizeof id) > 0;
 }
 
+bool table_would_take(const struct value_table *t, const struct record *r)
+{
+	const struct value *old = table_find(t, r->key);
+
+	return old == NULL || wins(r, old);
+}
+
 /* Returns by how much the record would grow the live data. */
 static uint64_t growth(const struct value *old, const struct record *r)
 {
@@ -385,6 +401,8 @@ static bool fits(const struct value_table *t, struct plain_text key,
 {
 	if (more == 0 || limit >= TABLE_UNLIMITED)
 		return true;
+	if (is_owned_key(key)) /* or any member could keep an owner out */
+		return t->owned_bytes + more <= limit;
 	return is_machine_key(key) ? t->machine_bytes + more <= MACHINES_ROOM
 				   : t->live_bytes + more <= limit;
 }
@@ -405,7 +423,7 @@ enum err table_merge(struct value_table *t, const struct record *r,
 	uint32_t slot = table_slot(t, r->key);
 	const struct value *old = slot != INDEX_NONE ? slots(t)[slot] : NULL;
 
-	if (old != NULL && !wins(r, old))
+	if ((old != NULL && !wins(r, old)) || record_is_stray(r))
 		return ERR_REFUSED;
 	if (!fits(t, r->key, growth(old, r), limit))
 		return ERR_FULL;
@@ -434,21 +452,25 @@ static enum err stamp(const struct value *old, const struct stamping *how,
 enum err table_stamp(const struct value_table *t, struct bytes writes,
 		     const struct stamping *how, struct buf *out)
 {
-	uint64_t added = 0;
+	uint64_t added = 0, added_owned = 0;
 
 	for (struct record r; record_next(&writes, &r);) {
 		const struct value *old = table_find(t, r.key);
 		enum err e = stamp(old, how, &r);
 		bool reserved = key_is_reserved(r.key);
+		bool owned = is_owned_key(r.key);
 		uint64_t limit = how->limit + (reserved ? how->limit / 2 : 0);
 		uint64_t more = growth(old, &r);
 
 		if (e != ERR_OK)
 			return e;
 		added += more;
-		if (more > 0 && !fits(t, r.key, added, limit))
+		added_owned += owned ? more : 0;
+		if (more > 0 &&
+		    !fits(t, r.key, owned ? added_owned : added, limit))
 			return ERR_FULL;
-		if (old == NULL && !reserved && t->mark_bytes > how->mark_limit)
+		if (old == NULL && !reserved && !owned &&
+		    t->mark_bytes > how->mark_limit)
 			return ERR_TOO_LONG;
 		record_add(out, &r);
 	}

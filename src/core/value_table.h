@@ -6,6 +6,7 @@
 #ifndef CORE_VALUE_TABLE_H
 #define CORE_VALUE_TABLE_H
 
+#include "core/doubts.h"
 #include "core/event.h"
 #include "core/key_filter.h"
 #include "core/tables/index.h"
@@ -30,6 +31,7 @@ struct value {
 	bool initial : 1;   /* likewise, and the table was incomplete */
 	bool unchanged : 1; /* the hook had already applied its data */
 	bool bulk : 1;      /* it is part of a large write */
+	bool sealed : 1;    /* its owner's seal follows the `size` bytes */
 	/* These pass to the next record: */
 	unsigned cell : 4;  /* within the bucket */
 	bool was_local : 1; /* this process wrote an earlier one */
@@ -44,15 +46,18 @@ struct value_table {
 	uint64_t secret;      /* keys the index */
 	uint64_t serial;      /* of the last change */
 	uint64_t written;     /* the serial of the last local write */
+	uint64_t written_sealed; /* of the last one that had an owned key */
 	uint64_t file_serial; /* of the last change of a file */
 	uint64_t live, bytes; /* values of users; memory of all records */
 	/* The parts of `bytes`: values and files, deletions, and machines. */
 	uint64_t live_bytes, mark_bytes, machine_bytes;
 	uint64_t file_bytes;  /* of the names of files, also deleted ones */
+	uint64_t owned_bytes; /* the part of live_bytes that has an owner */
 	size_t machines;      /* known ones */
 	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */
 	bool refused;         /* it is incomplete because records did not fit */
+	struct doubts doubts;
 	struct hash sums[VALUE_BUCKETS];
 	uint8_t cells[VALUE_BUCKETS][BUCKET_CELLS][SHORT_ID_BYTES]; /* sums */
 	/* Private: */
@@ -85,7 +90,11 @@ uint32_t table_next_match(const struct value_table *t, uint64_t *serial,
 /* Returns whether the key has that record, or one that wins against it. */
 bool table_has(const struct value_table *t, struct plain_text key,
 	       uint64_t version, const struct hash *id);
-struct record value_record(const struct value *v);
+/* Returns whether the record would replace the one that its key has. */
+bool table_would_take(const struct value_table *t, const struct record *r);
+struct record value_record(const struct value *v); /* without its seal */
+/* Returns the size of `encoded`, with or without the seal. */
+size_t value_size(const struct value *v, bool with_seal);
 void table_set_complete(struct value_table *t);
 /* Makes the table incomplete, because a record did not fit. */
 void table_note_refusal(struct value_table *t);
@@ -94,8 +103,9 @@ bool table_has_room(const struct value_table *t, uint64_t limit);
 /* Returns whether daemons before 0.7.0 would refuse some of the files. */
 bool table_has_many_files(const struct value_table *t);
 /* Stores a valid record if it wins, and returns its value in *out.
- * ERR_REFUSED: it does not win. ERR_FULL: it would grow live_bytes beyond
- * `limit`. A deletion always fits; machines have their own room. ERR_NOMEM. */
+ * ERR_REFUSED: it does not win, or is stray. ERR_FULL: it would grow live_bytes
+ * beyond `limit`, or owned_bytes if its key is owned. A deletion always fits;
+ * machines have their own room. ERR_NOMEM. The caller verifies seals. */
 enum err MUST_CHECK table_merge(struct value_table *t, const struct record *r,
 				uint64_t limit, struct value **out);
 
@@ -104,7 +114,8 @@ struct stamping {
 	struct plain_text writer;
 	uint64_t version; /* the lowest that they get */
 	uint64_t limit;   /* reserved keys may exceed it by half */
-	uint64_t mark_limit; /* beyond it, only reserved keys may be new */
+	uint64_t mark_limit; /* beyond it, only reserved or owned keys may be
+				new */
 	/* They may have been written before, with that version or a higher one.
 	 */
 	bool repeated;

@@ -6,6 +6,12 @@
 	"the daemon has not yet received the values of the network: "
 #define STORED \
 	"the data may be stale: " NOT_RECEIVED "the exchange is still going on"
+#define UNSIGNED                                                              \
+	"without its owner's signature, as from an earlier release; upgrade " \
+	"its neighbors, or link it with a daemon that has the owner's keys"
+#define DOUBTED_KEY "the daemon has received this key only " UNSIGNED
+#define DOUBTED_DATA \
+	"the data may be stale: the daemon has refused a write " UNSIGNED
 
 bool value_completes_alone(const struct value_outlook *o)
 {
@@ -26,7 +32,8 @@ static bool knows_all(const struct value_outlook *o, enum value_action action)
 	       (o->exchange == EXCHANGE_NONE && o->disk != DISK_FAILING);
 }
 
-static struct value_result explain_doubt(const struct value_outlook *o)
+static struct value_result explain_doubt(const struct value_outlook *o,
+					 bool doubted)
 {
 	const char *why =
 		o->company == VALUES_SHARED ? NOT_RECEIVED
@@ -34,7 +41,9 @@ static struct value_result explain_doubt(const struct value_outlook *o)
 					    : NOT_RECEIVED
 			"no neighbor holds values";
 
-	if (o->table == TABLE_REFUSING)
+	if (doubted)
+		why = DOUBTED_KEY;
+	else if (o->table == TABLE_REFUSING)
 		why = "the table is full and lacks values of other machines; "
 		      "raise [store] max_values and reload";
 	else if (o->exchange != EXCHANGE_NONE && o->exchange != EXCHANGE_DONE)
@@ -66,19 +75,21 @@ bool value_judge_read(const struct value_outlook *o, enum value_action action,
 		      bool found, bool expired, struct value_result *out)
 {
 	bool early = o->exchange <= EXCHANGE_JOINING;
+	bool doubted = o->doubted && action == VALUE_GET;
+	const char *warning = o->doubted ? DOUBTED_DATA : "";
 
 	if (found && !expired && early)
 		return false;
 	if (found || (expired && lists_stored(o, action))) {
-		*out = value_failure(VALUE_OK, "%s", early ? STORED : "");
+		*out = value_failure(VALUE_OK, "%s", early ? STORED : warning);
 		out->stale = o->table >= TABLE_REFUSED;
-	} else if (knows_all(o, action))
+	} else if (knows_all(o, action) && !doubted)
 		*out = action == VALUE_GET
 			       ? value_failure(VALUE_MISSING, "no such value")
-			       : (struct value_result){ VALUE_OK };
+			       : value_failure(VALUE_OK, "%s", warning);
 	else if (expired ||
 		 (o->table == TABLE_REFUSING && action != VALUE_MACHINES))
-		*out = explain_doubt(o);
+		*out = explain_doubt(o, doubted && knows_all(o, action));
 	else
 		return false;
 	return true;
@@ -103,7 +114,7 @@ enum write_verdict value_judge_write(const struct value_outlook *o,
 				     const struct pending_write *w,
 				     struct value_result *out)
 {
-	bool held = o->taken >= w->serial;
+	bool held = (w->sealed ? o->taken_sealed : o->taken) >= w->serial;
 
 	out->unsaved = o->disk == DISK_FAILING;
 	out->queued = o->disk == DISK_WORKING && (!held || o->outage) &&

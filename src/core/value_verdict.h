@@ -39,10 +39,12 @@ struct value_outlook {
 	enum value_company company;
 	enum disk_state disk;
 	uint64_t taken; /* a neighbor has the local writes up to this serial */
+	uint64_t taken_sealed; /* and one that keeps their seals */
 	/* A machine whose values an incomplete table awaits; or empty. */
 	char missing[ABOUT_NAME_MAX + 1];
 	bool catching_up; /* a neighbor's answer to Sums is due */
 	bool outage;      /* the neighbors may be cut off too (R23) */
+	bool doubted;     /* a key of this read is in doubt (core/doubts.h) */
 };
 
 /* The inputs of the outlook that depend on the seeds, the disk and the clock.
@@ -65,6 +67,7 @@ struct pending_write {
 	bool synced;
 	int64_t far_ms;  /* what a distant neighbor needs in addition */
 	int64_t left_ms; /* until the writer gives up */
+	bool sealed;     /* it has an owned key */
 };
 
 enum write_verdict { WRITE_WAITS, WRITE_NEEDS_SYNC, WRITE_ACKNOWLEDGED };

@@ -35,7 +35,7 @@ static int call(struct peer *p, const struct prompt_request *keys,
 		buf_fmt(b, "%s\n", c.result.reason);
 	else if (value_warning(&c.result) != NULL && !keys->json)
 		buf_fmt(b, "%s\n", value_warning(&c.result));
-	else if (q.action == VALUE_GET && !keys->json)
+	if (records.len > 0 && q.action == VALUE_GET && !keys->json)
 		value_format_lines(b, value_data(bytes_of(&records)));
 	else
 		values_format(b, bytes_of(&records), keys->json);
@@ -157,6 +157,41 @@ int console_moved_files(void *ctx, const struct prompt_request *q,
 		buf_fmt(b, " (%lld bytes in %s)", bytes, c->peer.state_dir);
 	if (dir != NULL)
 		closedir(dir);
+	buf_char(b, '\n');
+	return EXIT_DONE;
+}
+
+int console_owner(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	const struct member *me = &((struct peer *)ctx)->run.member;
+
+	return values_name_owners(me, q->json, b) == ERR_OK ? EXIT_DONE
+							    : EXIT_FAILED;
+}
+
+int console_check_owner(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	const struct member *me = &((struct peer *)ctx)->run.member;
+	enum err e = values_name_owners(me, false, b);
+
+	(void)q;
+	if (e == ERR_NOT_FOUND)
+		buf_reset(b);
+	return e == ERR_KEY ? EXIT_FAILED : EXIT_DONE;
+}
+
+int console_dropped_writes(void *ctx, const struct prompt_request *q,
+			   struct buf *b)
+{
+	const char *dir =
+		((struct peer *)ctx)->run.member.config->peer.state_dir;
+	struct stat st;
+
+	(void)q;
+	buf_fmt(b, "%s/" DROPPED_FILE, dir);
+	if (*dir == '\0' || stat(buf_said(b), &st) != 0)
+		buf_reset(b);
 	buf_char(b, '\n');
 	return EXIT_DONE;
 }

@@ -17,6 +17,13 @@ int console_stuck_files(void *ctx, const struct prompt_request *q,
 /* Likewise for databases that were moved aside, with their total size. */
 int console_moved_files(void *ctx, const struct prompt_request *q,
 			struct buf *b);
+/* Likewise for the path of DROPPED_FILE. */
+int console_dropped_writes(void *ctx, const struct prompt_request *q,
+			   struct buf *b);
+int console_owner(void *ctx, const struct prompt_request *q, struct buf *b);
+/* The same for `doctor`: without a file of secrets, it prints nothing. */
+int console_check_owner(void *ctx, const struct prompt_request *q,
+			struct buf *b);
 /* With `waits`, a missing key is reported only once the table is complete. */
 int console_get(void *ctx, const struct prompt_request *key, bool waits,
 		struct buf *b);

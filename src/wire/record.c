@@ -13,6 +13,11 @@ enum { AT_DELETED = 8, AT_KEY_SIZE, AT_WRITER_SIZE, AT_DATA_SIZE };
 #define FILE_MARK "$file:"
 #define FILE_KEY_BYTES (sizeof FILE_MARK - 1 + 2 * sizeof(struct hash))
 
+/* A word of this length counts as an owner's id, so that a mistyped id does not
+ * make a key that every member can write. */
+#define ID_MIN 16
+#define ID_MAX 24
+
 struct value_result value_failure(enum value_status status, const char *format,
 				  ...)
 {
@@ -62,6 +67,46 @@ struct plain_text record_stored_key(const struct record *r)
 				    r->encoded.at[AT_KEY_SIZE] };
 }
 
+static bool is_letter_or_digit(char c)
+{
+	return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') ||
+	       (c >= 'A' && c <= 'Z');
+}
+
+struct plain_text key_owner(struct plain_text key)
+{
+	size_t skip = topic_file_prefix(key.at, key.n), left = key.n - skip;
+	size_t start = strlen(OWNER_PREFIX), n = start;
+
+	if (left <= start || memcmp(key.at + skip, OWNER_PREFIX, start) != 0)
+		return (struct plain_text){ 0 };
+	while (n < left && is_letter_or_digit(key.at[skip + n]))
+		n++;
+	if (n == left || key.at[skip + n] != '.' || n - start < ID_MIN ||
+	    n - start > ID_MAX)
+		return (struct plain_text){ 0 };
+	return (struct plain_text){ key.at + skip, n };
+}
+
+static bool is_seal(const uint8_t *at, size_t n)
+{
+	return n >= SEAL_BYTES && memcmp(at, SEAL_HEAD, SEAL_HEAD_BYTES) == 0;
+}
+
+static bool is_stored_file_key(struct plain_text key)
+{
+	size_t n = strlen(FILE_MARK);
+
+	return key.n == FILE_KEY_BYTES && memcmp(key.at, FILE_MARK, n) == 0 &&
+	       hash_parse(key.at + n, key.n - n, &(struct hash){ 0 });
+}
+
+bool record_is_stray(const struct record *r)
+{
+	return is_machine_key(r->key) && (is_stored_file_key(r->key) ||
+					  is_seal(r->encoded.at, r->encoded.n));
+}
+
 bool record_next(struct bytes *rest, struct record *out)
 {
 	const uint8_t *at = rest->at;
@@ -85,6 +130,9 @@ bool record_next(struct bytes *rest, struct record *out)
 	if (out->key.n == FILE_KEY_BYTES && is_machine_key(out->key) &&
 	    data_size > 0)
 		unwrap(out);
+	out->sealed = is_seal(at + size, rest->n - (size_t)size) &&
+		      is_owned_key(out->key);
+	size = record_size(out);
 	*rest = (struct bytes){ at + size, rest->n - (size_t)size };
 	return true;
 }
@@ -159,6 +207,14 @@ bool records_have_file(struct bytes all)
 	return false;
 }
 
+bool records_have_owner(struct bytes all)
+{
+	for (struct record r; record_next(&all, &r);)
+		if (is_owned_key(r.key))
+			return true;
+	return false;
+}
+
 bool record_has_data_of(const struct record *a, const struct record *b)
 {
 	return a->deleted == b->deleted && a->data.n == b->data.n &&
@@ -200,7 +256,7 @@ static bool is_import(struct bytes all)
 	struct bytes rest = all;
 
 	for (struct record r; record_next(&rest, &r);)
-		if (is_machine_key(r.key))
+		if (is_machine_key(r.key) || r.sealed)
 			return false;
 	return records_are_valid(all);
 }
@@ -212,7 +268,9 @@ static const char *request_fault(const struct msg_value_request *q)
 	if (q->action == VALUE_IMPORT)
 		return is_import(q->data) ? NULL : "invalid records";
 	if (q->action == VALUE_FORGET)
-		return is_key(q->keys) ? NULL : "invalid name";
+		return is_key(q->keys) && !is_stored_file_key(q->keys)
+			       ? NULL
+			       : "invalid name";
 	if (q->action == VALUE_PUT && is_file_key(q->keys) &&
 	    !file_ref_parse(q->data.at, q->data.n, &(struct file_ref){ 0 }))
 		return FILE_ACCESS_TEXT;

@@ -16,6 +16,13 @@
 #define RECORD_MAX (RECORD_HEAD_BYTES + TOPIC_MAX + WRITER_MAX + VALUE_MAX)
 /* A frame takes no further record once it has this many bytes of them. */
 #define RECORDS_PART_BYTES 65536
+/* A seal is a public key and its signature of an owned record (wire/owner.h).
+ * It follows the record and has the form of one, so that earlier releases
+ * accept a row of values.db that has both. */
+#define SEAL_HEAD "\0\0\0\0\0\0\0\0\0\2\0\0\0\0\140$:"
+#define SEAL_HEAD_BYTES (sizeof SEAL_HEAD - 1)
+#define SEAL_BYTES (SEAL_HEAD_BYTES + KEY_BYTES + SIGNATURE_BYTES)
+#define OWNER_PREFIX "seedpeer.owner."
 
 /* The key of a machine's record is this character and its name. No key of a
  * user can have it. */
@@ -27,6 +34,7 @@ struct record {
 	struct bytes data;
 	uint64_t version;
 	bool deleted;
+	bool sealed; /* the key is owned, and a seal follows `encoded` */
 	struct bytes encoded; /* set by record_next; ignored by record_add */
 };
 
@@ -46,11 +54,19 @@ struct value_result value_failure(enum value_status status, const char *format,
 /* Returns whether the bytes are a sequence of valid records. */
 bool records_are_valid(struct bytes all);
 bool records_have_file(struct bytes all);
-/* Takes the first record off a valid sequence. Returns false at its end. */
+bool records_have_owner(struct bytes all);
+/* Takes the first record and its seal off a valid sequence. Returns false at
+ * its end. */
 bool record_next(struct bytes *rest, struct record *out);
 /* Returns the key in the encoded bytes. That of a file looks like a machine's,
  * so that earlier releases store and relay its record, but never show it. */
 struct plain_text record_stored_key(const struct record *r);
+/* Returns whether no table may store the record: it is a seal on its own, or
+ * the record of a machine whose name is the stored key of a file. */
+bool record_is_stray(const struct record *r);
+/* Returns the name of the owner, OWNER_PREFIX and an id, in a key or the name
+ * of a file. It is empty if the key has none. */
+struct plain_text key_owner(struct plain_text key);
 /* Appends a record, whose parts must be within their limits. */
 void record_add(struct buf *b, const struct record *r);
 /* Returns whether both are deletions, or have the same data. */
@@ -79,6 +95,17 @@ static inline bool is_machine_key(struct plain_text key)
 static inline bool is_file_key(struct plain_text key)
 {
 	return topic_file_prefix(key.at, key.n) > 0;
+}
+
+static inline bool is_owned_key(struct plain_text key)
+{
+	return key_owner(key).n > 0;
+}
+
+/* Returns the size of `encoded` together with the seal. */
+static inline size_t record_size(const struct record *r)
+{
+	return r->encoded.n + (r->sealed ? SEAL_BYTES : 0);
 }
 
 static inline struct plain_text text_of(const char *text)

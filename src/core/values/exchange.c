@@ -44,6 +44,7 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 				.refused = t->refused,
 				.full = l->retell,
 				.bulk = s->n->links[slot].ids,
+				.seals = true,
 				.mute = !trusts_us(s, slot) };
 	l->awaited = true;
 	l->lacking = false;
@@ -71,7 +72,7 @@ static bool sort_record(const struct step *s, uint8_t slot,
 	h->last = v->serial;
 	if (!v->bulk)
 		h->follower = v->serial;
-	if ((v->local || v->was_local) && x->table.written > x->taken)
+	if ((v->local || v->was_local) && x->table.written > taken_for(x, slot))
 		h->own = v->serial;
 	return false;
 }
@@ -85,13 +86,18 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 	const struct value *v;
 	struct held held = l->offer.held;
 	uint64_t end = l->position;
-	size_t n = 0;
+	size_t n = 0, seals = l->unverified;
 	uint8_t *part;
 
-	for (size_t i = 0; i < SCAN_MAX && n < RECORDS_PART_BYTES &&
-			   (v = table_next(t, &end)) != NULL;
-	     i++)
-		n += sort_record(s, slot, v, &held) ? v->size : 0;
+	for (size_t i = 0;
+	     i < SCAN_MAX && n < RECORDS_PART_BYTES && seals < SEALS_MAX &&
+	     (v = table_next(t, &end)) != NULL;
+	     i++) {
+		if (!sort_record(s, slot, v, &held))
+			continue;
+		n += value_size(v, l->seals);
+		seals += l->seals && v->sealed;
+	}
 	part = n > 0 ? effects_room(s->out, n) : NULL;
 	if (part == NULL && n > 0)
 		return (struct bytes){ 0 };
@@ -99,9 +105,10 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 		v = table_next(t, &l->position);
 		if (!sort_record(s, slot, v, &l->offer.held))
 			continue;
-		memcpy(part + at, v->encoded, v->size);
-		at += v->size;
+		memcpy(part + at, v->encoded, value_size(v, l->seals));
+		at += value_size(v, l->seals);
 	}
+	l->unverified = seals;
 	l->position = end;
 	l->offer.held = held;
 	if (held.first > l->offer.position)
@@ -154,10 +161,11 @@ static void feed(struct step *s, uint8_t slot)
 	const struct value_table *t = &s->x->table;
 	struct bytes part = l->position < t->serial ? take_part(s, slot)
 						    : (struct bytes){ 0 };
+	uint64_t taken = taken_for(s->x, slot);
 	bool at_end = l->position == t->serial;
-	bool asks = at_end && t->written > s->x->taken && t->written > l->asked;
+	bool asks = at_end && t->written > taken && t->written > l->asked;
 
-	asks &= l->offer.held.own <= MAX(l->offer.position, s->x->taken);
+	asks &= l->offer.held.own <= MAX(l->offer.position, taken);
 	if (part.n > 0 || asks || (at_end && l->answers != 0)) {
 		struct msg_values *m = say_values(s, slot);
 
@@ -194,7 +202,20 @@ static bool is_paced(struct step *s, const struct value_link *l)
 
 static bool has_room(const struct value_link *l)
 {
-	return !l->overflowed && l->queued < RECORDS_PART_BYTES;
+	return !l->overflowed && l->queued < RECORDS_PART_BYTES &&
+	       l->unverified < SEALS_MAX;
+}
+
+/* The socket would take seconds of verification, so a ping sets the pace. */
+static void probe_seals(struct step *s, uint8_t slot)
+{
+	struct value_link *l = &s->x->links[slot];
+
+	if (l->unverified < SEALS_MAX || l->probing ||
+	    s->n->links[slot].pinging)
+		return;
+	link_ping(s, slot);
+	l->probing = true;
 }
 
 /* Sends a link its changes, and then the held ones, after which it may be asked
@@ -225,6 +246,7 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->answers = m->round;
 	l->asked = 0;
 	l->bulk = m->bulk;
+	l->seals = m->seals;
 	l->offer = (struct supply){ .number = l->offer.number };
 	if (m->round == 1) /* the first Sums took a round trip */
 		uplink_note_rtt(&n->uplink, n->info.rtt_ms >= 0
@@ -239,6 +261,54 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->postponed.round = 0;
 }
 
+static void serve_link(struct step *s, uint8_t slot)
+{
+	struct value_link *l = &s->x->links[slot];
+
+	if (l->postponed.round != 0 && !waits_until(s, l->pause_end_ms))
+		begin_answer(s, slot, &l->postponed);
+	fetch_serve(s, slot);
+	if (l->list.wanted && l->list.begun && has_room(l))
+		compare_list(s, slot);
+	if (has_room(l) && may_send(s, slot)) {
+		if (l->phase == PHASE_UNASKED)
+			compare_ask(s, slot);
+		if (l->phase == PHASE_SENDING)
+			send_changes(s, slot);
+	}
+	probe_seals(s, slot);
+}
+
+/* Ends the doubts if a complete neighbor with seals has answered, and keeps the
+ * table up to date. A neighbor does not announce that it has become complete,
+ * so the others with seals are asked again. */
+static void review_doubts(struct step *s)
+{
+	struct exchange *x = s->x;
+	link_set incomplete = 0;
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		const struct value_link *l = &x->links[i];
+
+		if (!is_source(s, i) || !l->seals || l->awaited || l->lacking)
+			continue;
+		if (l->complete) {
+			doubts_end(&x->table.doubts);
+			x->doubts_pause_ms = 0;
+			return;
+		}
+		incomplete |= link_bit(i);
+	}
+	if (incomplete == 0 || waits_until(s, x->doubts_ms))
+		return;
+	x->doubts_pause_ms =
+		MIN(MAX(2 * x->doubts_pause_ms, QUIET_MS), PAUSE_MAX_MS);
+	x->doubts_ms = s->now + x->doubts_pause_ms;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if ((incomplete & link_bit(i)) != 0)
+			send_sums(s, i, true);
+}
+
 /* Sends each link what is due. */
 static void serve_links(struct step *s)
 {
@@ -247,23 +317,11 @@ static void serve_links(struct step *s)
 	offer_classify(s->x);
 	if (interrupted != LINK_NONE)
 		send_sums(s, interrupted, false);
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		struct value_link *l = &s->x->links[i];
-
-		if (!has_values(s, i))
-			continue;
-		if (l->postponed.round != 0 && !waits_until(s, l->pause_end_ms))
-			begin_answer(s, i, &l->postponed);
-		fetch_serve(s, i);
-		if (l->list.wanted && l->list.begun && has_room(l))
-			compare_list(s, i);
-		if (!has_room(l) || !may_send(s, i))
-			continue;
-		if (l->phase == PHASE_UNASKED)
-			compare_ask(s, i);
-		if (l->phase == PHASE_SENDING)
-			send_changes(s, i);
-	}
+	if (doubts_exist(&s->x->table.doubts))
+		review_doubts(s);
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (has_values(s, i))
+			serve_link(s, i);
 }
 
 /* Returns whether the daemon's own record is to be checked. That waits for the
@@ -351,15 +409,32 @@ static void note_refusal(struct step *s, uint8_t slot)
 	table_note_refusal(&x->table);
 }
 
-/* Stores the records. Returns whether one of their keys was unknown. */
-static bool merge(struct step *s, uint8_t slot, struct bytes records)
+/* Returns whether the record may be merged, and advances *verified past an
+ * owned one. A refusal is no fault of the link: earlier releases relay all. */
+static bool admits(struct value_table *t, const struct record *r,
+		   const bool **verified)
 {
+	if (!is_owned_key(r->key) || (*verified != NULL && *(*verified)++))
+		return true;
+	if (table_would_take(t, r))
+		doubts_add(&t->doubts, r->key);
+	return false;
+}
+
+/* Stores the records. Returns whether one of their keys was unknown. */
+static bool merge(struct step *s, uint8_t slot, const struct msg_values *m)
+{
+	const bool *verified = m->verified;
+	struct bytes records = m->records;
 	bool grown = false;
 
 	for (struct record r; record_next(&records, &r);) {
 		struct value *v;
-		enum err e = table_merge(&s->x->table, &r, remote_limit(s), &v);
+		enum err e;
 
+		if (!admits(&s->x->table, &r, &verified))
+			continue;
+		e = table_merge(&s->x->table, &r, remote_limit(s), &v);
 		if (e == ERR_OK) {
 			grown |= v->first;
 			v->from = slot;
@@ -411,11 +486,13 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
-	grown = merge(s, slot, m->records);
+	grown = merge(s, slot, m);
 	if (m->records.n >= BULK_BYTES)
 		l->progress_ms = s->now;
-	if (m->taken > x->taken && m->taken <= x->table.serial)
-		x->taken = m->taken;
+	if (m->taken <= x->table.serial)
+		x->taken = MAX(x->taken, m->taken);
+	if (m->taken <= x->table.serial && l->seals)
+		x->taken_sealed = MAX(x->taken_sealed, m->taken);
 	if (m->round == l->round)
 		on_answer(s, slot);
 	if (!l->awaited && !l->lacking && m->serial != 0)
@@ -475,8 +552,15 @@ void exchange_link_full(struct step *s, uint8_t slot)
 
 void exchange_link_answered(struct step *s, uint8_t slot)
 {
-	if (has_values(s, slot))
-		serve_links(s);
+	struct value_link *l;
+
+	if (!has_values(s, slot))
+		return;
+	l = &s->x->links[slot];
+	if (l->probing)
+		l->unverified = 0;
+	l->probing = false;
+	serve_links(s);
 }
 
 void exchange_link_drained(struct step *s, uint8_t slot)
@@ -622,7 +706,8 @@ struct value_outlook exchange_outlook(const struct step *s,
 							   : EXCHANGE_NONE,
 				   .company = setting->company,
 				   .disk = setting->disk,
-				   .taken = x->taken };
+				   .taken = x->taken,
+				   .taken_sealed = x->taken_sealed };
 	bool awaiting = false;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
@@ -651,7 +736,7 @@ struct exchange *exchange_new(uint64_t secret)
 	struct exchange *x = calloc(1, sizeof *x);
 
 	if (x != NULL) {
-		x->table.secret = secret;
+		x->table.secret = x->table.doubts.secret = secret;
 		x->due_ms = x->resume_ms = NEVER_MS;
 	}
 	return x;

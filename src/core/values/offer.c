@@ -160,7 +160,8 @@ void offer_push(struct exchange *x, uint8_t slot)
 static void send_part(struct step *s, uint8_t slot)
 {
 	struct exchange *x = s->x;
-	struct supply *o = &x->links[slot].offer;
+	struct value_link *l = &x->links[slot];
+	struct supply *o = &l->offer;
 	struct buf part = { 0 };
 	int effort = SCAN_MAX;
 	struct bytes records;
@@ -170,7 +171,8 @@ static void send_part(struct step *s, uint8_t slot)
 	if (o->held.own > o->end && x->served <= o->end)
 		offer_push(x, slot);
 	for (unsigned i = 0; o->position < o->end && effort > 0 &&
-			     part.len < RECORDS_PART_BYTES;) {
+			     part.len < RECORDS_PART_BYTES &&
+			     l->unverified < SEALS_MAX;) {
 		struct chunk c;
 
 		while (i < o->n && o->ends[i] <= o->position)
@@ -184,11 +186,12 @@ static void send_part(struct step *s, uint8_t slot)
 		for (uint64_t at = c.first->serial - 1; c.count-- > 0;) {
 			const struct value *v = table_next(&x->table, &at);
 
-			buf_add(&part, v->encoded, v->size);
+			buf_add(&part, v->encoded, value_size(v, l->seals));
+			l->unverified += l->seals && v->sealed;
 		}
 	}
 	records = hand_over(s, slot, &part);
-	if (records.n > 0 || x->links[slot].overflowed)
+	if (records.n > 0 || l->overflowed)
 		say_values(s, slot)->records = records;
 	note_queued(s, slot, records.n, o->position < o->end);
 	if (o->position == o->end)

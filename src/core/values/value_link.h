@@ -9,6 +9,9 @@
 #include <sys/param.h>
 
 #define SCAN_MAX 8192 /* records that one step looks at for a link */
+/* A link has this many seals in flight, and the rest of a chunk. Messages that
+ * follow them wait until the neighbor has verified them. */
+#define SEALS_MAX 128
 #define IDLE_WAIT_MAX_MS 300000 /* then the route may have become longer */
 
 /* The progress of the answer to a neighbor's Sums. */
@@ -87,7 +90,7 @@ struct fetch {
 };
 
 struct value_link {
-	bool bulk; /* as its Sums said */
+	bool bulk, seals; /* as its Sums said */
 	/* Sending: */
 	bool ready;      /* its Sums have arrived */
 	bool overflowed; /* frames may be lost; start again when drained */
@@ -104,6 +107,9 @@ struct value_link {
 	uint64_t asked;    /* it was asked to acknowledge this serial */
 	uint64_t sent;     /* the number of the last frame */
 	size_t queued;     /* bytes since the link last drained */
+	size_t unverified; /* seals that the neighbor may still have to verify
+			    */
+	bool probing;      /* the reply to a ping will show that it has */
 	int64_t pace_ms;   /* records of other machines wait until then */
 	int64_t answer_ms; /* when the last large part of an answer left */
 	struct supply offer;
@@ -131,6 +137,9 @@ struct exchange {
 	struct value_table table;
 	struct value_link links[LINK_SLOTS];
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
+	uint64_t taken_sealed; /* and a neighbor that keeps their seals */
+	/* When neighbors are next asked to end the doubts, and the pause. */
+	int64_t doubts_ms, doubts_pause_ms;
 	/* Serials: of the last change that offer.c has seen, of the last bulk,
 	 * and of the last that was fetched. */
 	uint64_t classified, last_bulk, served;
@@ -163,6 +172,14 @@ static inline bool is_source(const struct step *s, uint8_t slot)
 {
 	return has_values(s, slot) && is_trusted(s, slot) &&
 	       !s->x->links[slot].mute;
+}
+
+/* Returns the serial up to which the link need not acknowledge local writes. */
+static inline uint64_t taken_for(const struct exchange *x, uint8_t slot)
+{
+	return x->links[slot].seals && x->table.written_sealed > x->taken_sealed
+		       ? x->taken_sealed
+		       : x->taken;
 }
 
 /* Returns whether that time is still to come, and if so, has the links served

@@ -215,6 +215,10 @@ static void drop_replaced(struct content *c, const struct value_table *t)
 			b->drop_serial = table_at(t, b->slot)->serial;
 		/* Without its record, a deletion may have been forgotten. */
 		b->given_up |= b->slot == INDEX_NONE;
+		/* Its record may have been an unsigned one, so it must not
+		 * become the previous version of an owned file. */
+		if (b->slot == INDEX_NONE && is_owned_key(label_key(b)))
+			label_set_replaced(b, UNWRITTEN);
 		if (v != NULL && v->current != NULL &&
 		    b->replaced_ms != UNWRITTEN &&
 		    !(b->given_up && v->current->whole))

@@ -211,6 +211,7 @@ void label_set(struct blob *b, const struct record *r);
 void label_set_replaced(struct blob *b, int64_t replaced_ms);
 /* Writes the label if it has changed, without a sync. */
 void label_save(const struct content *c, struct blob *b);
+struct plain_text label_key(const struct blob *b); /* empty without a label */
 void label_load(const struct content *c, struct blob *b);
 uint64_t label_version(const struct blob *b);
 /* Tells whether b is a later release of the same target as `other`. */

@@ -91,17 +91,21 @@ bool label_is_later_release(const struct blob *b, const struct blob *other)
 	       strtoull(x + n, NULL, 10) > strtoull(y + n, NULL, 10);
 }
 
+struct plain_text label_key(const struct blob *b)
+{
+	const char *gap = b->label != NULL ? strchr(b->label, ' ') : NULL;
+
+	return gap != NULL
+		       ? (struct plain_text){ gap + 1, strcspn(gap + 1, "\n") }
+		       : text_of("");
+}
+
 uint32_t label_replaced(const struct blob *b, const struct value_table *t)
 {
-	char *key;
-	uint64_t version = strtoull(b->label != NULL ? b->label : "", &key, 10);
-	uint32_t slot;
+	uint32_t slot = table_slot(t, label_key(b));
 
-	if (*key++ != ' ')
-		return INDEX_NONE;
-	slot = table_slot(t, (struct plain_text){ key, strcspn(key, "\n") });
 	if (slot == INDEX_NONE ||
-	    value_record(table_at(t, slot)).version <= version)
+	    value_record(table_at(t, slot)).version <= label_version(b))
 		return INDEX_NONE;
 	return slot;
 }

@@ -82,6 +82,24 @@ store(struct session *s, const struct msg_value_request *q, struct buf *out)
 	return result_of(error);
 }
 
+/* Refuses a file of another owner before its content is copied. That takes the
+ * second reply: to clients, a refusal in the first means that the daemon holds
+ * no files. */
+static struct value_result store_if_allowed(struct session *s,
+					    const struct msg_value_request *q,
+					    struct buf *out)
+{
+	char key[TOPIC_FILTER_MAX];
+	struct value_result r;
+
+	value_request_keys(q, key);
+	r = values_check_owners(s->me, key, "");
+	if (r.status == VALUE_OK)
+		return store(s, q, out);
+	session_reply(s, &ok, out, false);
+	return r;
+}
+
 static bool report_copy(void *session, uint64_t done)
 {
 	struct session *s = session;
@@ -216,7 +234,7 @@ void file_request_answer(struct session *s, const struct msg_value_request *q)
 				  "the daemon holds no content of files: that "
 				  "needs a journal in [peer] state_dir");
 	else if (q->action == VALUE_STORE)
-		r = store(s, q, &out);
+		r = store_if_allowed(s, q, &out);
 	else if (q->action == VALUE_FETCH)
 		r = fetch(s, *q, &f, &out);
 	else if (q->action == VALUE_PREVIOUS)

@@ -100,6 +100,7 @@ static const char *const values_statements[STATEMENTS] = {
 		("INSERT INTO records VALUES (?1,?2,?3,?4) ON CONFLICT (key) "
 		 "DO UPDATE SET record = ?2, checksum = ?3, "
 		 "handled = coalesce(?4, handled)"),
+	[DROP_RECORD] = "DELETE FROM records WHERE key = ? AND record = ?",
 	[PUT_COMPLETE] = "REPLACE INTO state (rowid, complete) VALUES (1, ?)",
 };
 
@@ -664,4 +665,9 @@ const struct downtimes *db_downtimes(const struct db *d)
 bool db_is_loaded(const struct db *d)
 {
 	return d->progress == READ_ALL;
+}
+
+bool db_skipped_rows(const struct db *d)
+{
+	return d->left_out;
 }

@@ -44,6 +44,8 @@ const struct db_starts *db_starts(const struct db *d);
 const struct downtimes *db_downtimes(const struct db *d);
 /* False until the file with that id has been read to its end. */
 bool db_is_loaded(const struct db *d);
+/* Whether db_load has skipped a damaged row. */
+bool db_skipped_rows(const struct db *d);
 
 typedef void db_reader(void *ctx, const struct ev_restore *ev);
 /* Passes all intact rows to `read`, and the final event even after an error.
@@ -99,6 +101,7 @@ struct value_changes {
 	const uint64_t
 		*handled; /* one for each; NULL keeps those of the rows */
 	enum saved_state state; /* SAVED_UNKNOWN keeps that of the file */
+	struct bytes dropped; /* rows with exactly these records are deleted */
 };
 
 /* Returns how many records a transaction may have, at least 1, so that its log
@@ -113,6 +116,8 @@ enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
 enum err MUST_CHECK db_empty_log(struct db *d);
 /* Writes a page to the log, without a change of the data. */
 enum err MUST_CHECK db_touch(struct db *d);
+/* Records the reason of a failure, and returns the error. */
+enum err db_fail(struct db *d, enum err e, const char *reason);
 /* Records "out of memory" as the reason of a failure, and returns the error. */
 enum err db_out_of_memory(struct db *d);
 

@@ -42,6 +42,7 @@ enum statement {
 	PUT_SYNCED,
 	DROP_RUN,
 	DROP_BATCH,
+	DROP_RECORD,
 	STATEMENTS
 };
 
@@ -175,8 +176,7 @@ enum err db_shrink(struct db *d, bool *convertible);
 
 /* --- db_sql.c: statements and their results --- */
 
-/* These three note the reason of a failure. */
-enum err db_fail(struct db *d, enum err e, const char *reason);
+/* These note the reason of a failure, like db_fail. */
 enum err db_fail_with_errno(struct db *d);
 enum err db_result(struct db *d, int rc);
 int db_exec(struct db *d, const char *statements);

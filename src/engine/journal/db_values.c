@@ -3,6 +3,16 @@
 
 #include "wire/record.h"
 
+/* Earlier releases rewrite a row without its seal when the hook's mark changes.
+ * This restores the seal, so that a downgrade does not lose it. */
+static const char keep_seal[] =
+	"CREATE TRIGGER IF NOT EXISTS keep_seal AFTER UPDATE OF record "
+	"ON records WHEN length(old.record) = length(new.record) + 113 "
+	"AND substr(old.record, 1, length(new.record)) = new.record "
+	"BEGIN UPDATE records SET record = old.record, checksum = old.checksum "
+	"WHERE rowid = new.rowid; END";
+_Static_assert(SEAL_BYTES == 113, "keep_seal has this size");
+
 /* Returns false if the row is damaged. */
 static bool read_row(sqlite3_stmt *row, db_reader *read, void *ctx)
 {
@@ -46,16 +56,24 @@ enum err db_load_values(struct db *d, db_reader *read, void *ctx)
 	return db_prepare_writes(d);
 }
 
-static int put_record(struct db *d, const struct record *r,
-		      const uint64_t *handled)
+/* Begins a call whose first parameters are the key and the bytes of a row. */
+static struct call call_on(sqlite3_stmt *statement, const struct record *r)
 {
-	struct call c = { .statement = d->statements[PUT_RECORD] };
+	struct call c = { .statement = statement };
 
 	(void)sql.bind_text(c.statement, ++c.bound, record_stored_key(r).at,
 			    (int)record_stored_key(r).n, SQLITE_STATIC);
 	(void)sql.bind_blob(c.statement, ++c.bound, r->encoded.at,
-			    (int)r->encoded.n, SQLITE_STATIC);
-	call_number(&c, crypto_checksum(r->encoded.at, r->encoded.n));
+			    (int)record_size(r), SQLITE_STATIC);
+	return c;
+}
+
+static int put_record(struct db *d, const struct record *r,
+		      const uint64_t *handled)
+{
+	struct call c = call_on(d->statements[PUT_RECORD], r);
+
+	call_number(&c, crypto_checksum(r->encoded.at, record_size(r)));
 	if (handled != NULL)
 		call_number(&c, (int64_t)*handled);
 	else
@@ -63,18 +81,35 @@ static int put_record(struct db *d, const struct record *r,
 	return call_run(&c);
 }
 
+static int change_rows(struct db *d, const struct value_changes *c)
+{
+	struct bytes dropped = c->dropped, rest = c->records;
+	int rc = SQLITE_OK;
+	bool sealed = false;
+	struct record r;
+
+	while (rc == SQLITE_OK && record_next(&dropped, &r)) {
+		struct call drop = call_on(d->statements[DROP_RECORD], &r);
+
+		rc = call_run(&drop);
+	}
+	for (size_t i = 0; rc == SQLITE_OK && record_next(&rest, &r); i++) {
+		rc = put_record(d, &r, c->handled ? &c->handled[i] : NULL);
+		sealed |= r.sealed;
+	}
+	return rc == SQLITE_OK && sealed ? db_exec(d, keep_seal) : rc;
+}
+
 enum err db_save_values(struct db *d, const struct value_changes *c)
 {
 	struct call state = { .statement = d->statements[PUT_COMPLETE] };
-	struct bytes rest = c->records;
-	struct record r;
 	int rc;
 
 	if (db_watch_files(d) != ERR_OK)
 		return ERR_SYSTEM;
 	rc = db_exec(d, "BEGIN");
-	for (size_t i = 0; rc == SQLITE_OK && record_next(&rest, &r); i++)
-		rc = put_record(d, &r, c->handled ? &c->handled[i] : NULL);
+	if (rc == SQLITE_OK)
+		rc = change_rows(d, c);
 	if (c->state == SAVED_REFUSED) /* NULL; release 0.4.0 reads it as 0 */
 		(void)sql.bind_blob(state.statement, 1, NULL, 0, NULL);
 	else

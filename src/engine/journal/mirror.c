@@ -68,7 +68,7 @@ static enum err salvage(struct mirror *m, enum err e)
 	if (e != ERR_SYNTAX && (!unreadable || clock_ms() < m->patient_ms))
 		return e;
 	m->patient_ms = clock_ms() + BAD_SECTOR_MS;
-	m->lost_rows |= !db_is_loaded(m->db);
+	m->lost_rows |= !db_is_loaded(m->db) || db_skipped_rows(m->db);
 	if (unreadable || !db_is_loaded(m->db))
 		e = db_salvage(m->db, unreadable, m->memory->restore, m->ctx);
 	if (e != ERR_OK && e != ERR_SYNTAX)

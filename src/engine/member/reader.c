@@ -9,6 +9,7 @@
 #include "engine/member/detail.h"
 #include "engine/member/hub/hub.h"
 #include "engine/member/message_log.h"
+#include "engine/member/seals.h"
 #include "wire/codec.h"
 #include "wire/gather.h"
 
@@ -66,11 +67,18 @@ struct link *reader_link(struct member *me, struct talk *t,
 
 /* --- collecting ------------------------------------------------------- */
 
+static void clear_control(struct message *m)
+{
+	if (m->type == MSG_VALUES)
+		free(m->values.verified);
+	message_clear(m);
+}
+
 static void forget(struct reading *r)
 {
 	for (; r->n > 0; r->n--) {
 		batch_release(r->v[r->n - 1].messages);
-		message_clear(&r->v[r->n - 1].control);
+		clear_control(&r->v[r->n - 1].control);
 	}
 	buf_reset(&r->news);
 }
@@ -164,10 +172,14 @@ static enum err next(struct member *me, struct link *l, struct reading *r)
 		m.type = m.type == MSG_PING ? MSG_LIVELINESS
 					    : MSG_LIVELINESS_REPLY;
 	e = end_batch(r);
+	if (m.type == MSG_VALUES && !seals_verify(me, &l->who, &m.values)) {
+		r->why = err_text(ERR_NOMEM);
+		e = ERR_NOMEM;
+	}
 	if (e == ERR_OK)
 		r->v[r->n++] = (struct arrival){ .control = m };
 	else
-		message_clear(&m);
+		clear_control(&m);
 	return e;
 }
 

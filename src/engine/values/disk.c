@@ -27,7 +27,7 @@ struct part {
 
 static void add_value(struct part *p, const struct value *v)
 {
-	buf_add(&p->records, v->encoded, v->size);
+	buf_add(&p->records, v->encoded, value_size(v, true));
 	buf_add(&p->marks, &v->handled, sizeof v->handled);
 	p->count++;
 }
@@ -48,7 +48,7 @@ static void add_changes(struct values *v, const struct value_table *t,
 			add_value(p, next);
 		} else if (!only_deletions) {
 			add_value(p, next);
-			p->new_bytes += next->size;
+			p->new_bytes += value_size(next, true);
 		}
 	}
 	p->at_end = p->position == t->serial;
@@ -171,30 +171,37 @@ static enum err sync_saved(struct values *v)
 
 /* --- for the recovery --- */
 
+static void restore_row(struct values *v, struct value_table *t,
+			const struct record *r, uint64_t handled)
+{
+	struct value *value;
+	enum err e = table_merge(t, r, TABLE_UNLIMITED, &value);
+
+	v->disk.short_of_memory |= e == ERR_NOMEM;
+	if (e == ERR_OK)
+		value->on_disk = true;
+	else
+		value = table_find(t, r->key);
+	if (value != NULL && value->handled == 0)
+		value->handled = handled;
+	/* A record that predates its file may be from a backup. */
+	if (value != NULL && r->version < v->disk.created_ms)
+		value->had_data = true;
+	v->hook.position = 0;
+}
+
 static void restore(void *ctx, const struct ev_restore *ev)
 {
 	struct values *v = ctx;
 	struct value_table *t = hub_lock_values(v->me->hub);
 	struct saved_value row = { 0 };
-	struct value *value;
 	struct record r;
 
 	if (ev->value != NULL)
 		row = *ev->value;
 	if (record_next(&row.encoded, &r)) {
-		enum err e = table_merge(t, &r, TABLE_UNLIMITED, &value);
-
-		v->disk.short_of_memory |= e == ERR_NOMEM;
-		if (e == ERR_OK)
-			value->on_disk = true;
-		else
-			value = table_find(t, r.key);
-		if (value != NULL && value->handled == 0)
-			value->handled = row.handled;
-		/* A record that predates its file may be from a backup. */
-		if (value != NULL && r.version < v->disk.created_ms)
-			value->had_data = true;
-		v->hook.position = 0;
+		if (!dropped_take_row(v, t, &r))
+			restore_row(v, t, &r, row.handled);
 	} else if (ev->refused && !t->complete) {
 		table_note_refusal(t);
 		v->disk.state = SAVED_REFUSED;
@@ -254,7 +261,9 @@ static enum err catch_up(void *ctx)
 	enum err e;
 
 	hub_unlock_values(v->me->hub);
-	e = v->failing ? save_deletions(v, last) : ERR_OK;
+	e = dropped_settle(v);
+	if (e == ERR_OK && v->failing)
+		e = save_deletions(v, last);
 	while (e == ERR_OK && !at_end &&
 	       (v->disk.position < last || extra_rounds-- > 0))
 		e = save_part(v, true, &at_end);
@@ -315,7 +324,7 @@ bool disk_commit(struct values *v, struct bytes records)
 	if (!v->disk.file.open)
 		return false;
 	for (struct record r; record_next(&records, &r); count++)
-		new_bytes += r.deleted ? 0 : r.encoded.n;
+		new_bytes += r.deleted ? 0 : record_size(&r);
 	e = db_check_room(v->disk.file.db, new_bytes);
 	if (e == ERR_OK && count > db_records_max(v->disk.file.db))
 		return false;

@@ -30,6 +30,20 @@ static bool complete_if_alone(struct values *v)
 	return false;
 }
 
+/* Ends the doubts if no other machine exists that could, and saves them. */
+static void keep_doubts(struct values *v)
+{
+	struct value_table *t = hub_lock_values(v->me->hub);
+	bool lone = doubts_exist(&t->doubts) && t->machines <= 1;
+
+	hub_unlock_values(v->me->hub);
+	if (lone && v->me->begun && values_outlook(v).company == VALUES_ALONE) {
+		doubts_end(&hub_lock_values(v->me->hub)->doubts);
+		hub_unlock_values(v->me->hub);
+	}
+	(void)dropped_save_doubts(v);
+}
+
 /* Wakes the watches if the alarm is due. Returns its time otherwise. */
 static int64_t ring_alarm(struct values *v)
 {
@@ -60,8 +74,10 @@ static void *run(void *arg)
 		wait_ms = writes_work(v) ? VALUES_TICK_MS : -1;
 		if (wait_ms > 0)
 			values_watch(v, &v->idle);
-		if (v->persistent)
+		if (v->persistent) {
+			keep_doubts(v);
 			due_ms = disk_work(v, closing);
+		}
 		v->busy_ms = INT64_MAX;
 		if (closing && (due_ms != 0 || v->failing))
 			return NULL;
@@ -82,6 +98,7 @@ static void values_free(struct values *v)
 	hub_observe_values(v->me->hub, NULL, NULL);
 	content_end(v->me);
 	db_free(v->disk.file.db);
+	dropped_free(&v->dropped);
 	hook_queue_free(&v->hook);
 	files_close(v->wake_fd);
 	mutex_destroy(&v->mu);
@@ -106,8 +123,10 @@ static enum err open_file(struct values *v, bool used, struct buf *why)
 {
 	struct state *s = v->me->state;
 	bool lost = used && !state_has(s, "values.db");
-	enum err e;
+	enum err e = dropped_open(v);
 
+	if (e != ERR_OK)
+		return e;
 	if (lost)
 		(void)!state_write(s, LOST_FILE, "", 0);
 	e = disk_open(v, why);
@@ -189,6 +208,7 @@ void values_tell(struct values *v, struct figures *f)
 	GAUGE("max_values_percent", "max_values_percent", "Share of [store] max_values that is in use", 100 * t->live_bytes / limit),
 	GAUGE("max_deleted_percent", "max_deleted_percent", "Share of [store] max_deleted that is in use", 100 * t->mark_bytes / mark_limit),
 	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.table == TABLE_COMPLETE || value_completes_alone(&o)),
+	GAUGE("values_unknown", "values_unknown", "Owned keys for which a write arrived only without its signature", t->doubts.count + t->doubts.all),
 	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
 	GAUGE("values_failed", "values_failed", "Keys for which the value hook has failed", hook->failed),
 	GAUGE("values_waiting", "values_waiting", "Keys for which the value hook is running or has yet to run", hook->tasks - hook->failed),

@@ -7,15 +7,25 @@
 
 #define STUCK_MS 60000
 
-static bool copy_value(struct values *v, const char *key, struct buf *out)
+/* Copies the value of a get, and returns whether there is one. For any read it
+ * sets o->doubted. */
+static bool look_up(const struct value_call *c, struct value_outlook *o,
+		    struct buf *out)
 {
+	struct hub *hub = c->values->me->hub;
+	const struct value_table *t = hub_lock_values(hub);
 	const struct value *found =
-		table_find(hub_lock_values(v->me->hub), text_of(key));
+		c->action == VALUE_GET ? table_find(t, text_of(c->keys)) : NULL;
 	bool live = found != NULL && !value_record(found).deleted;
 
 	if (live)
 		buf_add(out, found->encoded, found->size);
-	hub_unlock_values(v->me->hub);
+	if (c->action == VALUE_GET)
+		o->doubted = doubts_have(&t->doubts, text_of(c->keys)) &&
+			     (found == NULL || !found->local);
+	else if (c->action != VALUE_MACHINES)
+		o->doubted = doubts_match(&t->doubts, c->keys);
+	hub_unlock_values(hub);
 	return live;
 }
 
@@ -168,7 +178,7 @@ bool values_poll(struct value_call *c, bool abort, struct buf *out)
 	if (c->result.status != VALUE_OK)
 		return true;
 	o = values_outlook(c->values);
-	found = c->action == VALUE_GET && copy_value(c->values, c->keys, out);
+	found = look_up(c, &o, out);
 	if (!value_judge_read(&o, c->action, found, expired, &c->result)) {
 		if (found)
 			out->len = before;

@@ -19,6 +19,9 @@
 #define DISK_STALLED "the disk is stalled or slow"
 #define DISK_STALL_CURE "find what keeps the disk busy, or replace it"
 
+/* In state_dir: the writes of this machine that an upgrade has dropped. */
+#define DROPPED_FILE "values.dropped"
+
 struct values;
 struct value_write;
 
@@ -33,6 +36,17 @@ void values_close(struct member *me);
 void values_tell(struct values *v, struct figures *f);
 
 struct value_outlook values_outlook(struct values *v);
+
+/* --- owners; these read a file --- */
+
+/* Appends a line for each owner that this daemon signs for, or else the reason.
+ * ERR_NOT_FOUND: it has no file of secrets; ERR_KEY: that is unusable. */
+enum err values_name_owners(const struct member *me, bool json,
+			    struct buf *out);
+/* Refuses unless this daemon can sign for each owned one of the keys, which are
+ * separated by spaces. `outcome` begins the reason. */
+struct value_result values_check_owners(const struct member *me,
+					const char *keys, const char *outcome);
 
 /* --- waiting --- */
 

@@ -1,5 +1,6 @@
 /* Shared by lifecycle.c (the thread), reads.c, hook_state.c, view.c, writes.c,
- * disk.c and watch.c, each of which calls only those after it. */
+ * owners.c, disk.c, dropped.c and watch.c, each of which calls only those after
+ * it. */
 #ifndef VALUES_VALUES_IMPL_H
 #define VALUES_VALUES_IMPL_H
 
@@ -8,8 +9,10 @@
 #include "engine/member/hub/hub_values.h"
 #include "engine/values/scrub.h"
 #include "engine/values/values.h"
+#include "io/os/state.h"
 
 #define VALUES_STALL_MS 1000
+#define NOT_WRITTEN "not written: "
 
 /* The progress of values.db, in serials of changes. */
 struct value_disk {
@@ -26,6 +29,20 @@ struct value_disk {
 	struct scrub scrub;
 };
 
+/* The state of dropped.c. */
+struct dropped {
+	struct state *state;
+	struct buf
+		rows;   /* records that have yet to be deleted from values.db */
+	struct buf own; /* this machine's writes among them, as JSON lines */
+	size_t keys, own_keys;
+	/* Of the file of the doubts: */
+	bool has_file;
+	size_t saved;  /* bytes of their lines */
+	uint64_t ends; /* as in struct doubts, at that time */
+	int64_t retry_ms;
+};
+
 struct values {
 	struct member *me;
 	const struct value_table *table; /* under node.mu */
@@ -35,6 +52,7 @@ struct values {
 	int wake_fd;
 	pthread_t thread;
 	struct value_disk disk;  /* of that thread */
+	struct dropped dropped;  /* likewise */
 	struct value_watch idle; /* likewise */
 	struct hook_queue hook;  /* under node.mu */
 	_Atomic int64_t alarm_ms; /* see values_set_alarm; or INT64_MAX */
@@ -60,6 +78,21 @@ void values_notify_synced(struct values *v);
 /* Wakes the thread. */
 void values_wake(struct values *v);
 
+/* --- dropped.c, for the thread of a daemon with a journal --- */
+
+/* Restores the doubts. ERR_NOMEM; ERR_SYSTEM with errno. */
+enum err dropped_open(struct values *v);
+/* Returns whether a row is not to be loaded, and then notes it. Under node.mu.
+ */
+bool dropped_take_row(struct values *v, struct value_table *t,
+		      const struct record *r);
+/* Keeps this machine's writes among those rows, and deletes the rows. It must
+ * succeed before values.db is written. Errors are those of the file. */
+enum err dropped_settle(struct values *v);
+/* Returns whether the file of the doubts is now up to date. */
+bool dropped_save_doubts(struct values *v);
+void dropped_free(struct dropped *d);
+
 /* --- disk.c, for the thread --- */
 
 enum err disk_open(struct values *v, struct buf *why);
@@ -73,6 +106,11 @@ bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
 /* Waits briefly until the change with that serial is on disk, and returns
  * whether it is. Any thread. */
 bool disk_await(struct values *v, uint64_t serial, struct waker *w);
+
+/* --- owners.c --- */
+
+/* Seals the owned ones among stamped records, or refuses them all. */
+struct value_result owners_seal(const struct member *me, struct buf *records);
 
 /* --- view.c --- */
 

@@ -24,6 +24,7 @@ struct value_write {
 	enum stage stage; /* under values.mu */
 	bool abandoned;   /* likewise; the thread has to free it */
 	bool committed, wants_stamps, repeated;
+	bool sealed;      /* it has an owned key */
 	bool late;        /* it was stamped before this machine had caught up */
 	uint64_t sent_ms; /* when its client first sent it; or 0 */
 	uint64_t serial;
@@ -31,6 +32,7 @@ struct value_write {
 	struct value_result result;
 	struct buf records; /* as requested */
 	struct buf stamps;
+	char keys[TOPIC_FILTER_MAX]; /* whose owners this daemon must have */
 	char user[sizeof(struct user_text)]; /* from user_describe */
 };
 
@@ -94,7 +96,8 @@ static struct value_result stamp(struct value_write *w, struct buf *out)
 	t = hub_lock_values(me->hub);
 	e = table_stamp(t, bytes_of(&w->records), &how, out);
 	hub_unlock_values(me->hub);
-	return explain_stamp(e, &how);
+	return e == ERR_OK && w->sealed ? owners_seal(me, out)
+					: explain_stamp(e, &how);
 }
 
 static void log_write(const struct value_write *w, struct bytes records)
@@ -131,6 +134,8 @@ static bool merge(struct value_write *w, struct bytes records)
 		good &= e != ERR_NOMEM && !w->stamps.failed;
 	}
 	w->serial = t->written = ++t->serial;
+	if (w->sealed)
+		t->written_sealed = t->written;
 	hub_unlock_values(w->values->me->hub);
 	w->merged_ms = clock_ms();
 	return good;
@@ -150,6 +155,9 @@ static enum stage carry_out(struct value_write *w)
 	enum stage stage = STAGE_FAILED;
 	struct plain_text key;
 
+	w->result = values_check_owners(v->me, w->keys, NOT_WRITTEN);
+	if (w->result.status != VALUE_OK)
+		return stage;
 	if (!content_hold(v->me->content, bytes_of(&w->records), &key)) {
 		w->result = value_failure(VALUE_REFUSED,
 					  "not written: this machine does not "
@@ -248,6 +256,8 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	}
 	c->write = w;
 	w->values = v;
+	w->sealed = records_have_owner(bytes_of(&w->records));
+	value_request_keys(q, w->keys);
 	w->wants_stamps = q->stamps;
 	w->repeated = q->repeated;
 	w->sent_ms = q->time;
@@ -263,9 +273,13 @@ static bool is_acknowledged(struct value_write *w, int64_t left_ms)
 {
 	struct values *v = w->values;
 	struct pending_write pending = {
-		w->serial, clock_ms() - w->merged_ms,
+		w->serial,
+		clock_ms() - w->merged_ms,
 		w->committed && v->me->config->store.sync_ms != 0,
-		v->synced >= w->serial, distance_ms(DISTANCE_ACK), left_ms
+		v->synced >= w->serial,
+		distance_ms(DISTANCE_ACK),
+		left_ms,
+		w->sealed
 	};
 	struct value_outlook o = values_outlook(v);
 	enum write_verdict verdict =

@@ -12,6 +12,8 @@
 #define DOCTOR_FAILED_KEYS "failed-keys"
 #define DOCTOR_STUCK_FILES "stuck-files"
 #define DOCTOR_MOVED_FILES "moved-files"
+#define DOCTOR_DROPPED_WRITES "dropped-writes"
+#define DOCTOR_OWNER "check-owner"
 /* The one that lists the hooks and queries that the daemon cannot start. */
 #define DOCTOR_FAILED_COMMANDS "failed-commands"
 

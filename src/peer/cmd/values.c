@@ -1,5 +1,6 @@
 #include "peer/cmd/values.h"
 
+#include "base/keyring.h"
 #include "base/typed.h"
 #include "engine/client/value_client.h"
 #include "engine/delivery/value_format.h"
@@ -282,6 +283,24 @@ static int print_deleted(const struct options *o, size_t n, bool confirms)
 				  : EXIT_DONE;
 }
 
+/* Lists one key of each of the first owners, so that the daemon can refuse the
+ * whole import with its first part. It has fewer secrets than this lists. */
+static void list_owners(const struct record *v, size_t n, struct buf *keys)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < n && count <= KEYRING_MAX; i++) {
+		struct plain_text owner = key_owner(v[i].key);
+
+		if (owner.n == 0 ||
+		    (count > 0 &&
+		     memmem(keys->data, keys->len, owner.at, owner.n + 1)))
+			continue;
+		buf_fmt(keys, "%s%.*s", count++ > 0 ? " " : "", (int)v[i].key.n,
+			v[i].key.at);
+	}
+}
+
 /* stamps: NULL if they are not wanted. */
 static int write_parts(struct value_client *c, const struct record *v, size_t n,
 		       struct buf *stamps)
@@ -289,9 +308,11 @@ static int write_parts(struct value_client *c, const struct record *v, size_t n,
 	struct value_result r = { VALUE_OK };
 	struct msg_value_request q = { .action = VALUE_IMPORT,
 				       .stamps = stamps != NULL };
-	struct buf part = { 0 }, reply = { 0 };
+	struct buf part = { 0 }, reply = { 0 }, keys = { 0 };
 	size_t written = 0;
 
+	list_owners(v, n, &keys);
+	q.keys = (struct plain_text){ keys.data, keys.len };
 	for (size_t i = 0; i < n && r.status == VALUE_OK; i++) {
 		record_add(&part, &v[i]);
 		if (part.len < IMPORT_PART_BYTES && i + 1 < n)
@@ -305,6 +326,7 @@ static int write_parts(struct value_client *c, const struct record *v, size_t n,
 		buf_free(&part);
 	}
 	buf_free(&reply);
+	buf_free(&keys);
 	if (r.status != VALUE_OK && written > 0)
 		complain("peer: only %zu values were written, up to the key "
 			 "%.*s\n",

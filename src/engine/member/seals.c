@@ -1,0 +1,63 @@
+#include "engine/member/seals.h"
+
+#include "engine/member/hub/hub_values.h"
+#include "wire/owner.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static bool next_owned(struct bytes *rest, struct record *r)
+{
+	while (record_next(rest, r))
+		if (is_owned_key(r->key))
+			return true;
+	return false;
+}
+
+/* Only records that would win are worth verifying. The others cannot win later,
+ * because the table only moves forward. */
+static void mark_winners(struct member *me, struct bytes rest, bool *marks)
+{
+	const struct value_table *t = hub_lock_values(me->hub);
+
+	for (struct record r; next_owned(&rest, &r);)
+		*marks++ = table_would_take(t, &r);
+	hub_unlock_values(me->hub);
+}
+
+static void note_refusal(struct member *me, const struct addr *from,
+			 const struct record *r)
+{
+	char text[TOPIC_MAX + 64];
+
+	(void)snprintf(text, sizeof text, "a write of %.*s %s", (int)r->key.n,
+		       r->key.at,
+		       r->sealed ? "with an invalid signature"
+				 : "without its owner's signature");
+	reject_note(&me->rejects, r->sealed ? REJECT_FORGED : REJECT_UNSIGNED,
+		    from, text);
+}
+
+bool seals_verify(struct member *me, const struct addr *from,
+		  struct msg_values *m)
+{
+	struct bytes rest = m->records;
+	struct record r;
+	size_t n = 0;
+
+	while (me->is_daemon && next_owned(&rest, &r))
+		n++;
+	m->verified = n > 0 ? calloc(n, sizeof *m->verified) : NULL;
+	if (m->verified == NULL)
+		return n == 0;
+	mark_winners(me, m->records, m->verified);
+	rest = m->records;
+	for (bool *mark = m->verified; next_owned(&rest, &r); mark++) {
+		if (!*mark)
+			continue;
+		*mark = owner_has_sealed(&r);
+		if (!*mark)
+			note_refusal(me, from, &r);
+	}
+	return true;
+}
