@@ -84,6 +84,8 @@ bool doubts_match(const struct doubts *d, const char *filter)
 {
 	struct plain_text rest = { d->lines.data, d->lines.len };
 
+	if (d->all && strstr(filter, OWNER_PREFIX) != NULL)
+		return true;
 	for (struct plain_text key; next_line(&rest, &key);)
 		if (is_owned_key(key) && key_passes(filter, key))
 			return true;

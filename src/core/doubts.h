@@ -7,8 +7,8 @@
 #include "core/key_filter.h"
 #include "core/tables/index.h"
 
-#define DOUBTS_MAX_BYTES (4 << 20) /* beyond it, all owned keys are in doubt \
-				    */
+/* Beyond this, all owned keys are in doubt. */
+#define DOUBTS_MAX_BYTES (4 << 20)
 
 /* Zero-initialize it, and set `secret`. */
 struct doubts {
@@ -29,7 +29,8 @@ void doubts_restore(struct doubts *d, struct plain_text lines);
 /* Ends all doubts, and frees their memory. */
 void doubts_end(struct doubts *d);
 bool doubts_have(const struct doubts *d, struct plain_text key);
-/* Returns whether a valid filter selects a key that is in doubt. */
+/* Returns whether a valid filter selects a listed key, or names an owner while
+ * all owned keys are in doubt. */
 bool doubts_match(const struct doubts *d, const char *filter);
 
 static inline bool doubts_exist(const struct doubts *d)

@@ -4,6 +4,7 @@
 #include "core/values/enroll.h"
 #include "core/values/fetch.h"
 #include "core/values/offer.h"
+#include "core/values/owned.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -206,18 +207,6 @@ static bool has_room(const struct value_link *l)
 	       l->unverified < SEALS_MAX;
 }
 
-/* The socket would take seconds of verification, so a ping sets the pace. */
-static void probe_seals(struct step *s, uint8_t slot)
-{
-	struct value_link *l = &s->x->links[slot];
-
-	if (l->unverified < SEALS_MAX || l->probing ||
-	    s->n->links[slot].pinging)
-		return;
-	link_ping(s, slot);
-	l->probing = true;
-}
-
 /* Sends a link its changes, and then the held ones, after which it may be asked
  * for an acknowledgement. */
 static void send_changes(struct step *s, uint8_t slot)
@@ -276,49 +265,22 @@ static void serve_link(struct step *s, uint8_t slot)
 		if (l->phase == PHASE_SENDING)
 			send_changes(s, slot);
 	}
-	probe_seals(s, slot);
-}
-
-/* Ends the doubts if a complete neighbor with seals has answered, and keeps the
- * table up to date. A neighbor does not announce that it has become complete,
- * so the others with seals are asked again. */
-static void review_doubts(struct step *s)
-{
-	struct exchange *x = s->x;
-	link_set incomplete = 0;
-
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		const struct value_link *l = &x->links[i];
-
-		if (!is_source(s, i) || !l->seals || l->awaited || l->lacking)
-			continue;
-		if (l->complete) {
-			doubts_end(&x->table.doubts);
-			x->doubts_pause_ms = 0;
-			return;
-		}
-		incomplete |= link_bit(i);
-	}
-	if (incomplete == 0 || waits_until(s, x->doubts_ms))
-		return;
-	x->doubts_pause_ms =
-		MIN(MAX(2 * x->doubts_pause_ms, QUIET_MS), PAUSE_MAX_MS);
-	x->doubts_ms = s->now + x->doubts_pause_ms;
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if ((incomplete & link_bit(i)) != 0)
-			send_sums(s, i, true);
+	owned_probe(s, slot);
 }
 
 /* Sends each link what is due. */
 static void serve_links(struct step *s)
 {
 	uint8_t interrupted = compare_schedule(s);
+	link_set asked;
 
 	offer_classify(s->x);
 	if (interrupted != LINK_NONE)
 		send_sums(s, interrupted, false);
-	if (doubts_exist(&s->x->table.doubts))
-		review_doubts(s);
+	asked = owned_review_doubts(s);
+	for (uint8_t i = 0; asked != 0 && i < LINK_SLOTS; i++)
+		if ((asked & link_bit(i)) != 0)
+			send_sums(s, i, true);
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (has_values(s, i))
 			serve_link(s, i);
@@ -409,18 +371,6 @@ static void note_refusal(struct step *s, uint8_t slot)
 	table_note_refusal(&x->table);
 }
 
-/* Returns whether the record may be merged, and advances *verified past an
- * owned one. A refusal is no fault of the link: earlier releases relay all. */
-static bool admits(struct value_table *t, const struct record *r,
-		   const bool **verified)
-{
-	if (!is_owned_key(r->key) || (*verified != NULL && *(*verified)++))
-		return true;
-	if (table_would_take(t, r))
-		doubts_add(&t->doubts, r->key);
-	return false;
-}
-
 /* Stores the records. Returns whether one of their keys was unknown. */
 static bool merge(struct step *s, uint8_t slot, const struct msg_values *m)
 {
@@ -432,7 +382,7 @@ static bool merge(struct step *s, uint8_t slot, const struct msg_values *m)
 		struct value *v;
 		enum err e;
 
-		if (!admits(&s->x->table, &r, &verified))
+		if (!owned_admits(&s->x->table, &r, &verified))
 			continue;
 		e = table_merge(&s->x->table, &r, remote_limit(s), &v);
 		if (e == ERR_OK) {
@@ -552,14 +502,9 @@ void exchange_link_full(struct step *s, uint8_t slot)
 
 void exchange_link_answered(struct step *s, uint8_t slot)
 {
-	struct value_link *l;
-
 	if (!has_values(s, slot))
 		return;
-	l = &s->x->links[slot];
-	if (l->probing)
-		l->unverified = 0;
-	l->probing = false;
+	owned_on_ping_reply(&s->x->links[slot]);
 	serve_links(s);
 }
 

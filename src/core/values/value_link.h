@@ -1,5 +1,6 @@
 /* The state of the exchange of values (R25). compare.c finds out what a
- * neighbor lacks, and exchange.c sends it; offer.c and fetch.c move bulk. */
+ * neighbor lacks, and exchange.c sends it; offer.c and fetch.c move bulk.
+ * owned.c has the rules for owned keys. */
 #ifndef CORE_VALUES_VALUE_LINK_H
 #define CORE_VALUES_VALUE_LINK_H
 
@@ -107,8 +108,7 @@ struct value_link {
 	uint64_t asked;    /* it was asked to acknowledge this serial */
 	uint64_t sent;     /* the number of the last frame */
 	size_t queued;     /* bytes since the link last drained */
-	size_t unverified; /* seals that the neighbor may still have to verify
-			    */
+	size_t unverified; /* seals that it may still have to verify */
 	bool probing;      /* the reply to a ping will show that it has */
 	int64_t pace_ms;   /* records of other machines wait until then */
 	int64_t answer_ms; /* when the last large part of an answer left */
@@ -127,6 +127,8 @@ struct value_link {
 	bool retell;       /* it gets new Sums once the table has room */
 	bool owes;         /* it has sent records that were refused */
 	bool lacking;      /* records of that round or later were not stored */
+	/* When it is next asked to end the doubts, and the pause until then. */
+	int64_t doubts_ms, doubts_pause_ms;
 	struct id_list list;
 	struct fetch fetch;
 	int64_t progress_ms; /* when its last large frame arrived */
@@ -138,8 +140,6 @@ struct exchange {
 	struct value_link links[LINK_SLOTS];
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
 	uint64_t taken_sealed; /* and a neighbor that keeps their seals */
-	/* When neighbors are next asked to end the doubts, and the pause. */
-	int64_t doubts_ms, doubts_pause_ms;
 	/* Serials: of the last change that offer.c has seen, of the last bulk,
 	 * and of the last that was fetched. */
 	uint64_t classified, last_bulk, served;
