@@ -1,5 +1,5 @@
 /* The value hook's queue and the states of its keys (R27). */
-#include "records.h"
+#include "owners.h"
 
 #include "core/hook_queue.h"
 
@@ -540,4 +540,30 @@ QUEUE_TEST(known_and_local_deletions_and_retries_precede_unknown_ones)
 	now_ms += 1000;
 	run("l", RUN_SUCCEEDED);
 	run("a", RUN_SUCCEEDED);
+}
+
+static void delete_sealed(const char *key)
+{
+	assert_int_equal(
+		merge_sealed(&table, key, ++version, DELETED, TABLE_UNLIMITED),
+		ERR_OK);
+}
+
+/* An upgrade may have dropped the row with the key's data and mark. */
+QUEUE_TEST(the_deletion_of_an_unknown_owned_key_runs)
+{
+	write_key("a", DELETED);
+	delete_sealed(OWNED "a");
+	run(OWNED "a", RUN_SUCCEEDED);
+	assert_int_equal(updated()->tasks, 0);
+}
+
+QUEUE_TEST(a_new_machine_runs_an_owned_deletion_only_if_its_key_is_in_doubt)
+{
+	table.complete = false;
+	doubts_add(&table.doubts, text_of(OWNED "b"));
+	delete_sealed(OWNED "a");
+	delete_sealed(OWNED "b");
+	run(OWNED "b", RUN_SUCCEEDED);
+	assert_int_equal(updated()->tasks, 0);
 }

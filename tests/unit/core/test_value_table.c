@@ -1,4 +1,4 @@
-#include "records.h"
+#include "owners.h"
 #include "scarce.h"
 
 #include <stdio.h>
@@ -262,5 +262,97 @@ TEST(limits_live_data_and_marks_apart)
 		buf_free(&in);
 		buf_free(&out);
 	}
+	table_free(&t);
+}
+
+/* --- owned keys --- */
+
+TEST(a_seal_is_stored_but_changes_neither_the_sums_nor_the_room)
+{
+	struct value_table t = { 0 }, bare = { 0 };
+	const struct value *v;
+	struct record r;
+
+	for (uint64_t version = 1; version <= 2; version++) {
+		assert_int_equal(merge_sealed(&t, OWNED "a", version, 5,
+					      TABLE_UNLIMITED),
+				 ERR_OK);
+		assert_int_equal(merge(&bare, OWNED "a", version, 5), ERR_OK);
+	}
+	assert_memory_equal(t.sums, bare.sums, sizeof t.sums);
+	assert_int_equal(t.bytes, bare.bytes + SEAL_BYTES);
+	assert_true(t.live_bytes == bare.bytes && t.owned_bytes == bare.bytes);
+	v = table_find(&t, text_of(OWNED "a"));
+	r = first_record((struct bytes){ v->encoded, value_size(v, true) });
+	assert_true(owner_has_sealed(&r));
+	assert_int_equal(value_size(v, false), r.encoded.n);
+	assert_int_equal(merge_sealed(&t, OWNED "a", 3, DELETED, 0), ERR_OK);
+	assert_int_equal(t.owned_bytes, 0);
+	table_free(&t);
+	table_free(&bare);
+}
+
+TEST(only_owned_keys_use_the_room_of_an_owned_record)
+{
+	struct value_table t = { 0 };
+
+	assert_int_equal(merge_record(&t, "a", 1, 1000, 1500), ERR_OK);
+	assert_int_equal(merge_sealed(&t, OWNED "a", 1, 1000, 1500), ERR_OK);
+	assert_int_equal(merge_sealed(&t, OWNED "b", 1, 1000, 1500), ERR_FULL);
+	assert_int_equal(merge_record(&t, "a", 2, DELETED, 1500), ERR_OK);
+	assert_int_equal(merge_record(&t, "b", 1, 1000, 1500), ERR_FULL);
+	table_free(&t);
+}
+
+TEST(ordinary_values_and_deletions_keep_no_owner_from_writing)
+{
+	static const struct {
+		const char *keys[2]; /* of 1,000 bytes each */
+		uint64_t limit, mark_limit;
+		enum err result;
+	} rows[] = {
+		{ { OWNED "a" }, 1500, 0, ERR_OK },
+		{ { OWNED "a", OWNED "b" }, 1500, 0, ERR_FULL },
+		{ { "b" }, 1500, 1000, ERR_FULL },
+		{ { "b" }, 2500, 0, ERR_TOO_LONG },
+		{ { "b", OWNED "a" }, 2500, 1000, ERR_OK },
+		{ { OWNED "a", "b" }, 2500, 1000, ERR_FULL },
+	};
+	struct value_table t = { 0 };
+
+	assert_int_equal(merge(&t, "a", 1, 1000), ERR_OK);
+	assert_int_equal(merge(&t, "gone", 1, DELETED), ERR_OK);
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct stamping how = { .limit = rows[i].limit,
+					.mark_limit = rows[i].mark_limit };
+		struct buf writes = { 0 }, out = { 0 };
+
+		for (size_t k = 0; k < 2 && rows[i].keys[k] != NULL; k++)
+			add_record(&writes, rows[i].keys[k], 0, 1000);
+		assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
+				 rows[i].result);
+		buf_free(&writes);
+		buf_free(&out);
+	}
+	table_free(&t);
+}
+
+TEST(stores_no_stray_record)
+{
+	struct value_table t = { 0 };
+	struct buf b = { 0 };
+	struct record seal;
+	struct value *v;
+
+	assert_int_equal(
+		merge(&t, "$file:0123456789abcdef0123456789abcdef", 1, 1),
+		ERR_REFUSED);
+	add_sealed(&b, OWNED "a", 1, 1);
+	seal = first_record((struct bytes){
+		bytes_of(&b).at + b.len - SEAL_BYTES, SEAL_BYTES });
+	assert_int_equal(table_merge(&t, &seal, TABLE_UNLIMITED, &v),
+			 ERR_REFUSED);
+	assert_int_equal(t.bytes, 0);
+	buf_free(&b);
 	table_free(&t);
 }

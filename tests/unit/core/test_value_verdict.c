@@ -7,7 +7,7 @@
 #define OUTLOOK(table, exchange, company, disk)                       \
 	{                                                             \
 		TABLE_##table, EXCHANGE_##exchange, VALUES_##company, \
-			DISK_##disk, 0, "", false, false              \
+			DISK_##disk, .taken = 0                       \
 	}
 
 static int read_status(const struct value_outlook *o, enum value_action action,
@@ -223,5 +223,81 @@ TEST(a_distant_neighbor_gets_longer_but_leaves_time_for_the_disk)
 
 		assert_int_equal(value_judge_write(&o, &w, &r),
 				 rows[i].verdict);
+	}
+}
+
+TEST(a_doubt_turns_a_miss_into_unknown_and_gives_other_reads_a_warning)
+{
+	static const struct {
+		enum value_action action;
+		bool found, expired;
+		int status;
+	} rows[] = {
+		{ VALUE_GET, false, false, WAITS },
+		{ VALUE_GET, false, true, VALUE_UNKNOWN },
+		{ VALUE_GET, true, false, VALUE_OK },
+		{ VALUE_LIST, false, false, VALUE_OK },
+		{ VALUE_FOLLOW, false, false, VALUE_OK },
+	};
+
+	ROWS(rows)
+	{
+		struct value_outlook o =
+			OUTLOOK(COMPLETE, DONE, SHARED, WORKING);
+		struct value_result r;
+
+		o.doubted = true;
+		assert_int_equal(read_status(&o, rows[i].action, rows[i].found,
+					     rows[i].expired),
+				 rows[i].status);
+		if (value_judge_read(&o, rows[i].action, rows[i].found,
+				     rows[i].expired, &r))
+			assert_non_null(strstr(r.reason, "signature"));
+	}
+}
+
+TEST(a_doubt_does_not_hide_that_the_table_is_incomplete)
+{
+	struct value_outlook o = OUTLOOK(REFUSING, DONE, SHARED, WORKING);
+	struct value_result r;
+
+	o.doubted = true;
+	assert_true(value_judge_read(&o, VALUE_GET, false, false, &r));
+	assert_int_equal(r.status, VALUE_UNKNOWN);
+	assert_non_null(strstr(r.reason, "max_values"));
+}
+
+TEST(an_owned_write_needs_a_neighbor_with_seals_or_the_disk)
+{
+	static const struct {
+		uint64_t taken_sealed;
+		enum disk_state disk;
+		enum write_verdict verdict;
+		bool sealed, synced, queued;
+	} rows[] = {
+		{ 4, DISK_WORKING, WRITE_ACKNOWLEDGED, false, false, false },
+		{ 5, DISK_WORKING, WRITE_ACKNOWLEDGED, true, false, false },
+		{ 4, DISK_WORKING, WRITE_NEEDS_SYNC, true, false, true },
+		{ 4, DISK_WORKING, WRITE_ACKNOWLEDGED, true, true, true },
+		{ 4, DISK_FAILING, WRITE_WAITS, true, false, false },
+		{ 4, DISK_NONE, WRITE_WAITS, true, false, false },
+		{ 5, DISK_NONE, WRITE_ACKNOWLEDGED, true, false, false },
+	};
+
+	ROWS(rows)
+	{
+		struct value_outlook o = { .company = VALUES_SHARED,
+					   .disk = rows[i].disk,
+					   .taken = 5,
+					   .taken_sealed =
+						   rows[i].taken_sealed };
+		struct pending_write w = { 5, VALUE_PATIENCE_MS, true,
+					   rows[i].synced,
+					   .sealed = rows[i].sealed };
+		struct value_result r = { VALUE_OK };
+
+		assert_int_equal(value_judge_write(&o, &w, &r),
+				 rows[i].verdict);
+		assert_int_equal(r.queued, rows[i].queued);
 	}
 }

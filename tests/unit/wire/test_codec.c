@@ -180,6 +180,8 @@ static const struct {
 	    .answer = { ANSWER_FAILED, true, .status = 3 } } },
 	{ "{'type':'Sums','round':2,'again':true}",
 	  { .type = MSG_SUMS, .sums = { 2, .again = true } } },
+	{ "{'type':'Sums','round':2,'seals':true}",
+	  { .type = MSG_SUMS, .sums = { 2, .seals = true } } },
 	{ "{'type':'Sums','round':2,'complete':true}",
 	  { .type = MSG_SUMS, .sums = { 2, .complete = true } } },
 	{ "{'type':'Get Ids','round':2}",

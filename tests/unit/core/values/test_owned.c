@@ -1,0 +1,382 @@
+/* Owned keys in the exchange (R25): one daemon, and neighbors whose frames the
+ * test writes. */
+#include "core/values/owned.h"
+
+#include "node_fixture.h"
+#include "owners.h"
+
+/* What a neighbor's Sums say. */
+enum { OLD = 0, SEALS = 1, COMPLETE = 2, BULK = 4 };
+
+static struct fixture *f;
+static uint64_t frames[LINK_SLOTS]; /* the last number that each has sent */
+
+static int setup(void **state)
+{
+	(void)state;
+	f = fixture_new(1);
+	f->values = true;
+	fixture_relink(f, 0);
+	memset(frames, 0, sizeof frames);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	fixture_free(f);
+	return 0;
+}
+
+#define OWNED_TEST(name) TEST_WITH(name, setup, teardown)
+
+static struct value_table *table(void)
+{
+	return node_values(f->node);
+}
+
+static struct value_outlook outlook(void)
+{
+	return node_value_outlook(f->node, &(struct value_setting){ 0 });
+}
+
+static bool is_doubted(const char *key)
+{
+	return doubts_have(&table()->doubts, text_of(key));
+}
+
+static void hear_sums(uint8_t slot, uint64_t round, unsigned flags)
+{
+	hear(f, slot,
+	     &(struct message){ .type = MSG_SUMS,
+				.sums = { round, .seals = (flags & SEALS) != 0,
+					  .complete = (flags & COMPLETE) != 0,
+					  .bulk = (flags & BULK) != 0 } });
+}
+
+static void hear_values(uint8_t slot, struct msg_values values)
+{
+	values.number = ++frames[slot];
+	hear(f, slot,
+	     &(struct message){ .type = MSG_VALUES, .values = values });
+}
+
+static void answer(uint8_t slot)
+{
+	hear_values(slot, (struct msg_values){
+				  .round = f->node->x->links[slot].round });
+}
+
+/* Links a daemon with an empty table, which has not answered yet. */
+static void meet(uint8_t slot, unsigned flags)
+{
+	struct msg_peer_request m = { .id = number_id(slot),
+				      .neighbors = 8,
+				      .values = true,
+				      .ids = (flags & BULK) != 0 };
+
+	assert_int_equal(request_as(f, &m), slot);
+	assert_true(said_to(f, slot, MSG_SUMS, 0)->sums.seals);
+	hear_sums(slot, 1, flags);
+}
+
+static void befriend(uint8_t slot, unsigned flags)
+{
+	meet(slot, flags);
+	answer(slot);
+}
+
+static void hear_owned(uint8_t slot, const char *key, uint64_t version,
+		       bool verified)
+{
+	struct buf b = { 0 };
+
+	add_sealed(&b, key, version, 1);
+	hear_values(slot, (struct msg_values){ .records = bytes_of(&b),
+					       .verified = &verified });
+	buf_free(&b);
+}
+
+/* Writes that many owned keys in one request. */
+static void put_owned(unsigned count)
+{
+	for (unsigned i = 0; i < count; i++) {
+		char key[64];
+
+		(void)snprintf(key, sizeof key, OWNED "%u", i);
+		assert_int_equal(
+			merge_sealed(table(), key, 1, 100, TABLE_UNLIMITED),
+			ERR_OK);
+		table_find(table(), text_of(key))->local = true;
+	}
+	table()->written_sealed = table()->written = ++table()->serial;
+	step_kind(f, EV_VALUES);
+}
+
+static void put_ordinary(const char *key)
+{
+	assert_int_equal(merge_record(table(), key, 1, 1, TABLE_UNLIMITED),
+			 ERR_OK);
+	table()->written = ++table()->serial;
+	step_kind(f, EV_VALUES);
+}
+
+struct sent {
+	size_t records, seals;
+	uint64_t serial; /* to be acknowledged */
+};
+
+/* Sums up the last step's Values to a link. */
+static struct sent sent(uint8_t slot)
+{
+	const struct message *m;
+	struct sent all = { 0 };
+
+	for (size_t i = 0; (m = said_to(f, slot, MSG_VALUES, i)) != NULL; i++) {
+		struct bytes rest = m->values.records;
+
+		for (struct record r; record_next(&rest, &r); all.records++)
+			all.seals += owner_has_sealed(&r);
+		all.serial = MAX(all.serial, m->values.serial);
+	}
+	return all;
+}
+
+static void reply_to_ping(uint8_t slot)
+{
+	struct message m = { .type = MSG_LIVELINESS_REPLY };
+
+	assert_true(f->node->n.links[slot].pinging);
+	m.liveliness_reply.nonce = f->node->n.links[slot].ping_nonce;
+	m.liveliness_reply.neighbors = 8;
+	hear(f, slot, &m);
+}
+
+static void fetch_all(uint8_t slot)
+{
+	const struct message *offer = said_to(f, slot, MSG_OFFER, 0);
+
+	assert_non_null(offer);
+	hear(f, slot,
+	     &(struct message){ .type = MSG_FETCH,
+				.fetch = { offer->offer.number, ALL_CHUNKS } });
+}
+
+/* --- records --- */
+
+OWNED_TEST(only_links_with_the_flag_get_seals)
+{
+	befriend(0, SEALS);
+	befriend(1, SEALS);
+	befriend(2, OLD);
+	hear_owned(0, OWNED "a", 1, true);
+	assert_true(sent(1).records == 1 && sent(1).seals == 1);
+	assert_true(sent(2).records == 1 && sent(2).seals == 0);
+	meet(3, OLD);
+	assert_true(sent(3).records == 1 && sent(3).seals == 0);
+	meet(4, SEALS);
+	assert_true(sent(4).records == 1 && sent(4).seals == 1);
+}
+
+OWNED_TEST(an_old_link_fetches_bulk_without_seals_and_without_a_window)
+{
+	befriend(0, BULK);
+	put_owned(2 * SEALS_MAX);
+	fetch_all(0);
+	assert_true(sent(0).records == 2 * SEALS_MAX && sent(0).seals == 0);
+	assert_null(said(f, MSG_LIVELINESS));
+}
+
+OWNED_TEST(each_owned_record_needs_its_own_verdict)
+{
+	struct buf b = { 0 };
+	bool verified[] = { false, true, false };
+
+	befriend(0, OLD);
+	befriend(1, SEALS);
+	add_sealed(&b, OWNED "a", 1, 1);
+	add_record(&b, "ordinary", 1, 1);
+	add_sealed(&b, OWNED "b", 1, 1);
+	add_record(&b, OWNED "c", 1, DELETED);
+	hear_values(0, (struct msg_values){ .records = bytes_of(&b) });
+	assert_true(table()->live == 1 && sent(1).records == 1);
+	hear_values(0, (struct msg_values){ .records = bytes_of(&b),
+					    .verified = verified });
+	assert_non_null(table_find(table(), text_of(OWNED "b")));
+	assert_null(table_find(table(), text_of(OWNED "a")));
+	assert_null(table_find(table(), text_of(OWNED "c")));
+	buf_free(&b);
+}
+
+OWNED_TEST(a_refusal_neither_stops_acknowledgements_nor_the_signed_copy)
+{
+	meet(0, COMPLETE);
+	hear_owned(0, OWNED "a", 1, false);
+	answer(0);
+	assert_true(table()->complete);
+	hear_values(0, (struct msg_values){ .serial = 5 });
+	assert_int_equal(said_to(f, 0, MSG_VALUES, 0)->values.taken, 5);
+	hear_owned(0, OWNED "a", 1, true);
+	assert_int_equal(table()->live, 1);
+}
+
+/* --- doubts --- */
+
+OWNED_TEST(only_a_refused_record_that_would_win_raises_a_doubt)
+{
+	befriend(0, COMPLETE);
+	hear_owned(0, OWNED "a", 5, true);
+	hear_owned(0, OWNED "a", 4, false);
+	hear_owned(0, OWNED "a", 5, false);
+	assert_false(doubts_exist(&table()->doubts));
+	hear_owned(0, OWNED "a", 6, false);
+	assert_true(is_doubted(OWNED "a") && !is_doubted(OWNED "b"));
+	assert_false(wait_said(f, MSG_SUMS, 10000));
+	assert_true(is_doubted(OWNED "a"));
+}
+
+OWNED_TEST(the_answer_of_a_complete_neighbor_with_seals_ends_doubts)
+{
+	befriend(0, COMPLETE);
+	hear_owned(0, OWNED "a", 1, false);
+	meet(1, SEALS | COMPLETE);
+	assert_true(is_doubted(OWNED "a"));
+	answer(1);
+	assert_false(is_doubted(OWNED "a"));
+	hear_owned(0, OWNED "a", 2, false);
+	assert_false(is_doubted(OWNED "a"));
+	link_down(f, 1, DOWN_RESET);
+	hear_owned(0, OWNED "a", 3, false);
+	assert_true(is_doubted(OWNED "a"));
+}
+
+OWNED_TEST(an_answer_with_a_lost_frame_ends_no_doubt)
+{
+	doubts_add(&table()->doubts, text_of(OWNED "a"));
+	meet(0, SEALS | COMPLETE);
+	frames[0]++;
+	answer(0);
+	assert_true(is_doubted(OWNED "a"));
+	assert_true(wait_said(f, MSG_SUMS, 2000));
+	answer(0);
+	assert_false(is_doubted(OWNED "a"));
+}
+
+OWNED_TEST(an_incomplete_neighbor_is_asked_again_with_backoff)
+{
+	befriend(0, COMPLETE);
+	befriend(1, SEALS);
+	hear_owned(0, OWNED "a", 1, false);
+	for (int64_t pause_ms = 1000; pause_ms <= 8000; pause_ms *= 2) {
+		int64_t asked_ms = f->now;
+
+		assert_true(said_to(f, 1, MSG_SUMS, 0)->sums.again);
+		assert_null(said_to(f, 0, MSG_SUMS, 0));
+		answer(1);
+		hear_owned(0, OWNED "b", 1, false);
+		assert_null(said(f, MSG_SUMS));
+		assert_true(wait_said(f, MSG_SUMS, 2 * pause_ms));
+		assert_int_equal(f->now - asked_ms, pause_ms);
+	}
+	hear_sums(1, 2, SEALS | COMPLETE);
+	assert_true(is_doubted(OWNED "a"));
+	answer(1);
+	assert_false(is_doubted(OWNED "a"));
+	assert_false(wait_said(f, MSG_SUMS, 40000));
+}
+
+OWNED_TEST(a_new_link_does_not_inherit_the_backoff)
+{
+	doubts_add(&table()->doubts, text_of(OWNED "a"));
+	befriend(0, SEALS);
+	for (int i = 0; i < 5; i++) {
+		answer(0);
+		assert_true(wait_said(f, MSG_SUMS, 20000));
+	}
+	befriend(1, SEALS);
+	assert_non_null(said_to(f, 1, MSG_SUMS, 0));
+}
+
+/* --- acknowledgements --- */
+
+OWNED_TEST(an_old_neighbor_acknowledges_only_ordinary_writes)
+{
+	uint64_t serial;
+
+	befriend(0, OLD);
+	put_owned(1);
+	put_ordinary("a");
+	serial = sent(0).serial;
+	hear_values(0, (struct msg_values){ .taken = serial });
+	assert_true(outlook().taken == serial && outlook().taken_sealed == 0);
+	meet(1, OLD);
+	assert_int_equal(sent(1).serial, 0);
+	meet(2, SEALS);
+	assert_int_equal(sent(2).serial, serial);
+	hear_values(2, (struct msg_values){ .taken = serial + 1 });
+	assert_int_equal(outlook().taken_sealed, 0);
+	hear_values(2, (struct msg_values){ .taken = serial });
+	assert_int_equal(outlook().taken_sealed, serial);
+	meet(3, SEALS);
+	assert_int_equal(sent(3).serial, 0);
+}
+
+/* --- the window of seals --- */
+
+/* Drains link 0, and returns how many seals it was sent since the last step
+ * began. That must include one ping. */
+static size_t fill_window(void)
+{
+	size_t seals = 0, pings = 0;
+
+	for (int i = 0; i < 3; i++) {
+		seals += sent(0).seals;
+		pings += said_count(f, 0, MSG_LIVELINESS);
+		link_event(f, 0, EV_DRAINED);
+	}
+	assert_int_equal(pings, 1);
+	return seals;
+}
+
+OWNED_TEST(changes_wait_for_a_ping_after_each_window)
+{
+	befriend(0, SEALS);
+	put_owned(2 * SEALS_MAX + 1);
+	assert_int_equal(fill_window(), SEALS_MAX);
+	reply_to_ping(0);
+	assert_int_equal(fill_window(), SEALS_MAX);
+	reply_to_ping(0);
+	assert_true(sent(0).seals == 1 && sent(0).serial == table()->serial);
+	assert_null(said(f, MSG_LIVELINESS));
+}
+
+OWNED_TEST(a_ping_that_precedes_the_seals_does_not_open_the_window)
+{
+	befriend(0, SEALS);
+	assert_true(wait_said(f, MSG_LIVELINESS, 600000));
+	put_owned(SEALS_MAX + 1);
+	assert_int_equal(sent(0).seals, SEALS_MAX);
+	link_event(f, 0, EV_DRAINED);
+	reply_to_ping(0);
+	assert_int_equal(fill_window(), 0);
+	reply_to_ping(0);
+	assert_int_equal(sent(0).seals, 1);
+}
+
+OWNED_TEST(fetched_chunks_wait_for_a_ping_after_each_window)
+{
+	size_t left = 4 * SEALS_MAX;
+
+	befriend(0, SEALS | BULK);
+	put_owned((unsigned)left);
+	fetch_all(0);
+	while (sent(0).seals < left) {
+		size_t seals = fill_window();
+
+		assert_in_range(seals, SEALS_MAX, 2 * SEALS_MAX);
+		left -= seals;
+		reply_to_ping(0);
+	}
+	assert_true(sent(0).seals == left && left < 2 * SEALS_MAX);
+	assert_int_equal(sent(0).serial, table()->serial);
+}

@@ -1,0 +1,108 @@
+/* Rows of values.db with seals, in a real file. */
+#include "engine/journal/db.h"
+
+#include "owners.h"
+
+#include <unistd.h>
+
+static struct config config;
+static const struct config *_Atomic current = &config;
+static struct db *db;
+static struct buf rows; /* as last loaded */
+static uint64_t handled;
+
+static void take_row(void *ctx, const struct ev_restore *ev)
+{
+	(void)ctx;
+	if (ev->value == NULL)
+		return;
+	buf_add(&rows, ev->value->encoded.at, ev->value->encoded.n);
+	handled = ev->value->handled;
+}
+
+static void reopen(void)
+{
+	db_free(db);
+	buf_reset(&rows);
+	db = db_new(DB_VALUES, &current, NULL, 1);
+	assert_int_equal(db_open(db), ERR_OK);
+	assert_int_equal(db_load(db, take_row, NULL), ERR_OK);
+}
+
+static int setup(void **state)
+{
+	const char *why;
+
+	(void)state;
+	config_init(&config);
+	assert_int_equal(config_set(&config, "seeds", "a", "127.0.0.1:1", &why),
+			 ERR_OK);
+	strcpy(config.peer.state_dir, "/tmp/test_db_values.XXXXXX");
+	assert_non_null(mkdtemp(config.peer.state_dir));
+	db = NULL;
+	reopen();
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	const char *const suffixes[] = { "", "-wal", "-shm" };
+	char path[CONFIG_TEXT_MAX + 32];
+
+	(void)state;
+	db_free(db);
+	buf_free(&rows);
+	for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+		(void)snprintf(path, sizeof path, "%s/values.db%s",
+			       config.peer.state_dir, suffixes[i]);
+		unlink(path);
+	}
+	return rmdir(config.peer.state_dir);
+}
+
+/* Saves the changes, and asserts the rows that a restart then finds. */
+static void save(struct value_changes c, struct bytes expected)
+{
+	assert_int_equal(db_save_values(db, &c), ERR_OK);
+	reopen();
+	assert_int_equal(rows.len, expected.n);
+	if (expected.n > 0)
+		assert_memory_equal(rows.data, expected.at, expected.n);
+}
+
+TEST_WITH(a_row_keeps_its_seal_until_its_record_changes, setup, teardown)
+{
+	struct buf b = { 0 }, later = { 0 };
+	struct bytes sealed, bare;
+
+	add_sealed(&b, OWNED "a", 1, 3);
+	add_record(&later, OWNED "a", 2, 3);
+	sealed = bytes_of(&b);
+	bare = first_record(sealed).encoded;
+	save((struct value_changes){ .records = sealed }, sealed);
+	/* An earlier release saves a mark of the hook like this. */
+	save((struct value_changes){ .records = bare,
+				     .handled = &(uint64_t){ 77 } },
+	     sealed);
+	assert_int_equal(handled, 77);
+	save((struct value_changes){ .records = bytes_of(&later) },
+	     bytes_of(&later));
+	buf_free(&b);
+	buf_free(&later);
+}
+
+TEST_WITH(a_row_is_dropped_only_if_it_has_not_been_replaced, setup, teardown)
+{
+	struct buf b = { 0 };
+	struct bytes sealed, bare;
+
+	add_sealed(&b, "file~" OWNED "a", 1, 3);
+	sealed = bytes_of(&b);
+	bare = first_record(sealed).encoded;
+	save((struct value_changes){ .records = bare }, bare);
+	save((struct value_changes){ .dropped = bare }, (struct bytes){ 0 });
+	save((struct value_changes){ .records = bare }, bare);
+	save((struct value_changes){ .records = sealed }, sealed);
+	save((struct value_changes){ .dropped = bare }, sealed);
+	buf_free(&b);
+}
