@@ -2,14 +2,15 @@
 # Runs many simulated networks, each with its own troubles, and stops at the
 # first one that loses something or breaks a rule of docs/rules.md.
 #
-# usage: scripts/sim-sweep.sh [--values | --machines | --full-stores | --slow] [--from N] [--go-on] [COUNT]
+# usage: scripts/sim-sweep.sh [--values | --owners | --machines | --full-stores | --slow] [--from N] [--go-on] [COUNT]
 #          COUNT scenarios (default 50), numbered from N (default: by the
 #          time); --go-on: do not stop at a breach; --values: scenarios of
 #          another series, in which daemons write values; --machines: of
 #          a third, in which known machines restart; --full-stores: the first
 #          series, with stores that are full of old messages; --slow:
-#          bursts and long streams beside one slow machine
-#        scripts/sim-sweep.sh [--values | --machines | --slow] --fixed
+#          bursts and long streams beside one slow machine; --owners: owned
+#          keys, among forgers and daemons of earlier releases
+#        scripts/sim-sweep.sh [--values | --owners | --machines | --slow] --fixed
 #          always the same few, for scripts/test.sh --full; under 40 s
 #
 # What happens in a scenario depends on nothing but its number. SIM names the
@@ -23,12 +24,13 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 FIXED_FROM=1 FIXED_COUNT=30
 FIXED_MACHINES=6 # scenarios of --machines that --values --fixed runs, too
+FIXED_OWNERS=20  # and of --owners
 REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
 FIXED_SLOW=(87 99 172 202 262) # scenarios of --slow that --fixed runs, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
-	echo 'usage: scripts/sim-sweep.sh [--values | --machines | --full-stores | --slow] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
+	echo 'usage: scripts/sim-sweep.sh [--values | --owners | --machines | --full-stores | --slow] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
 	exit 2
 }
 
@@ -215,6 +217,33 @@ value_scenario() {
 	options+=(--seed "$1")
 }
 
+# owner_scenario NUMBER: fills options
+owner_scenario() {
+	chance_state=$(($1 * 2654435761 + 13579))
+	below 1000
+	pick 3 6 6 12
+	below "$REPLY"
+	options=(--peers $((REPLY + 4)) --messages 2 --warm 1)
+	draw --seeds 1 2 3
+	draw --latency 10-100 1-5 0-0 50-250
+	draw --writes 10 30 60
+	pick 1 4 20
+	options+=(--owned "$REPLY" --keys $((REPLY + 1 + REPLY / 2)))
+	draw --value-data 10 10 1000 65536
+	draw --value-faults 3 10 20
+	draw --wrong-clocks 0 0.2 1
+	draw --forgers 0.2 0.2 0.4
+	draw --without-seals 0 0.3 0.3 0.7
+	# Later options win: imports, which are offered, and fill the window of seals.
+	case $(($1 % 20)) in
+	3 | 13) options+=(--writes 80 --imports 20 --value-data 20000) ;;
+	7) options+=(--peers 4 --writes 600 --imports 400 --owned 500 --keys 600 --value-data 10) ;;
+	esac
+	below 8
+	[ "$REPLY" != 0 ] || options+=(--through-codec)
+	options+=(--seed "$1")
+}
+
 # machine_scenario NUMBER: fills options
 machine_scenario() {
 	chance_state=$(($1 * 2654435761 + 98765))
@@ -319,6 +348,11 @@ choose_machines() {
 	shown=(start_writes start_known_s restart_writes half_lost_writes)
 }
 
+choose_owners() {
+	series=owner_scenario
+	shown=(writes_taken records_refused records_replayed converged_after_s)
+}
+
 choose_slow() {
 	series=slow_scenario
 	shown=(stores healthy_ms usual_ms reported_lost redundancy)
@@ -336,6 +370,7 @@ while [ $# -gt 0 ]; do
 		shown=(writes_taken peers_ended links_full converged_after_s)
 		;;
 	--full-stores) series=full_scenario ;;
+	--owners) choose_owners ;;
 	--machines) choose_machines ;;
 	--slow) choose_slow ;;
 	--from)
@@ -363,7 +398,9 @@ run_all "${extra[@]}" $(seq "$from" $((from + count - 1))) || exit 1
 if [ -n "$fixed" ] && [ $series = value_scenario ]; then
 	choose_machines
 	run_all $(seq $FIXED_MACHINES) || exit 1
-	count=$((count + FIXED_MACHINES))
+	choose_owners
+	run_all $(seq $FIXED_OWNERS) || exit 1
+	count=$((count + FIXED_MACHINES + FIXED_OWNERS))
 fi
 if [ -n "$fixed" ] && [ $series = scenario ]; then
 	choose_slow

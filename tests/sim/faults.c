@@ -37,6 +37,7 @@ uint32_t faults_most_peers(const struct sim *s)
 	n += (stream_s(s) + 10) * o->churn.share * n * 1.2;
 	n += o->crash.how == END_RESTART ? o->crash.share * n : 0;
 	n += o->machines ? 3 * n : 0;
+	n += o->owned > 0 ? n : 0;
 	return (uint32_t)n + o->value_faults + 16;
 }
 

@@ -164,7 +164,7 @@ void net_close(struct sim *s, uint32_t conn, unsigned side,
 
 /* --- sending ---------------------------------------------------------- */
 
-static uint32_t bytes_of(const struct sim *s, const struct item *it)
+static uint32_t item_bytes(const struct sim *s, const struct item *it)
 {
 	const struct control *c = it->body;
 
@@ -189,7 +189,7 @@ static void send(struct sim *s, uint32_t conn, unsigned to, struct item *it,
 	it->side = (uint8_t)to;
 	c->pending++;
 	if (s->lines.on) {
-		lines_put(s, it, bytes_of(s, it), at - sim_now(s));
+		lines_put(s, it, item_bytes(s, it), at - sim_now(s));
 		return;
 	}
 	if (net_cut(s, c)) {
@@ -319,7 +319,7 @@ void net_read(struct sim *s, const struct item *it)
 	struct conn *c = &s->net.v[it->conn];
 	struct side *e = &c->side[it->side];
 
-	e->queued_bytes -= bytes_of(s, it);
+	e->queued_bytes -= item_bytes(s, it);
 	if (e->timing)
 		e->read_ms = sim_now(s);
 	if (c->side[!it->side].watching)

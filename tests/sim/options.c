@@ -70,6 +70,9 @@ static const char help[] =
 	"                        or lost disks between the writes (0)\n"
 	"  --wrong-clocks F      this share of the daemons has one\n"
 	"  --without-values F    this share of the peers holds none\n"
+	"  --owned N             so many of the keys have an owner (0)\n"
+	"  --forgers F           this share forges and replays their records\n"
+	"  --without-seals F     this share is of an earlier release\n"
 	"  --machines            instead: all peers are known machines, and\n"
 	"                        restart with their tables and without\n"
 	"run:\n"
@@ -121,6 +124,9 @@ enum {
 	OPT_WRONG_CLOCKS,
 	OPT_IMPORTS,
 	OPT_WITHOUT_VALUES,
+	OPT_OWNED,
+	OPT_FORGERS,
+	OPT_WITHOUT_SEALS,
 	OPT_MACHINES,
 	OPT_SEED,
 	OPT_THROUGH_CODEC,
@@ -167,6 +173,9 @@ static const struct option table[] = {
 	{ "wrong-clocks", required_argument, NULL, OPT_WRONG_CLOCKS },
 	{ "imports", required_argument, NULL, OPT_IMPORTS },
 	{ "without-values", required_argument, NULL, OPT_WITHOUT_VALUES },
+	{ "owned", required_argument, NULL, OPT_OWNED },
+	{ "forgers", required_argument, NULL, OPT_FORGERS },
+	{ "without-seals", required_argument, NULL, OPT_WITHOUT_SEALS },
 	{ "machines", no_argument, NULL, OPT_MACHINES },
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "through-codec", no_argument, NULL, OPT_THROUGH_CODEC },
@@ -453,6 +462,15 @@ static void read_values(struct options *o, int opt, const char *arg)
 	case OPT_WITHOUT_VALUES:
 		o->without_values = read_plain("without-values", arg, 1);
 		break;
+	case OPT_OWNED:
+		o->owned = (uint32_t)read_count("owned", arg, 0, WRITES_MAX);
+		break;
+	case OPT_FORGERS:
+		o->forgers = read_plain("forgers", arg, 1);
+		break;
+	case OPT_WITHOUT_SEALS:
+		o->without_seals = read_plain("without-seals", arg, 1);
+		break;
 	case OPT_MACHINES:
 		o->machines = true;
 		break;
@@ -521,6 +539,11 @@ static void check(struct options *o)
 	     o->visitors > 0 || o->full_stores))
 		refuse("--slow takes more peers than publishers, messages, a "
 		       "warm network, and no other fault",
+		       o->command);
+	if (o->owned > 0 ? o->writes == 0 || o->owned > o->keys
+			 : o->forgers > 0 || o->without_seals > 0)
+		refuse("--forgers and --without-seals take --owned, which "
+		       "takes writes, and at least as many keys",
 		       o->command);
 	if (o->publishers > o->peers)
 		o->publishers = o->peers;

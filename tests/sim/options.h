@@ -50,6 +50,8 @@ struct options {
 	uint32_t writes, keys; /* of values; 0 writes: no peer holds any */
 	uint32_t value_bytes, value_faults, import_keys;
 	double without_values, wrong_clocks;
+	uint32_t owned; /* the first keys */
+	double forgers, without_seals;
 	bool machines; /* all peers are known machines, and restart */
 	bool slow;     /* one machine is, and lines have a rate */
 	enum slow_place slow_place;

@@ -318,6 +318,12 @@ static void print_values(const struct replicas *all, struct pen *p)
 	put_seconds(p, "converged_after_s", all->converged_ms);
 }
 
+static void print_owners(const struct owners *o, struct pen *p)
+{
+	put_count(p, "records_refused", o->refused);
+	put_count(p, "records_replayed", o->replayed);
+}
+
 static void print_machines(const struct machines *all, struct pen *p)
 {
 	static const char *const names[PHASES][2] = {
@@ -354,6 +360,8 @@ void report_print(const struct sim *s, const struct report *r)
 	print_more(s, r, &p, wall);
 	if (s->options.writes > 0)
 		print_values(&s->replicas, &p);
+	if (s->options.owned > 0)
+		print_owners(&s->owners, &p);
 	if (s->options.machines)
 		print_machines(&s->machines, &p);
 	if (s->options.slow)

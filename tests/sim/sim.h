@@ -14,6 +14,7 @@
 #include "sim/machines.h"
 #include "sim/net.h"
 #include "sim/options.h"
+#include "sim/owners.h"
 #include "sim/peers.h"
 #include "sim/queue.h"
 #include "sim/seedside.h"
@@ -37,6 +38,7 @@ struct sim {
 	struct consumed consumed;
 	struct visitors visitors;
 	struct replicas replicas;
+	struct owners owners;
 	struct machines machines;
 	struct faults faults;
 	struct lines lines;

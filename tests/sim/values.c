@@ -24,6 +24,7 @@ void values_init(struct sim *s)
 	all->writes = sim_alloc(s->options.writes + 1, sizeof *all->writes);
 	all->last_write = sim_alloc(s->options.keys, sizeof *all->last_write);
 	all->converged_ms = -1;
+	owners_init(s);
 }
 
 void values_free(struct sim *s)
@@ -65,6 +66,7 @@ void values_copy(const struct sim *s, struct image *to,
 	for (uint32_t key = 0; key < s->options.keys; key++)
 		to->held[key] = from->held != NULL ? from->held[key] : 0;
 	to->complete = from->complete;
+	to->role = from->role;
 }
 
 bool values_covers(const struct sim *s, uint32_t a, uint32_t b)
@@ -79,9 +81,19 @@ bool values_covers(const struct sim *s, uint32_t a, uint32_t b)
 	return memcmp(&x->id, &y->id, sizeof x->id) >= 0;
 }
 
+bool values_keeps(const struct sim *s, const struct image *table,
+		  uint32_t number)
+{
+	const struct write *w = &s->replicas.writes[number];
+
+	return table->held != NULL &&
+	       (!w->is_signed || table->role != ROLE_OLD) &&
+	       values_covers(s, table->held[w->key], number);
+}
+
 /* --- starting and writing --------------------------------------------- */
 
-static struct record record_of(const struct write *w)
+struct record values_record(const struct write *w)
 {
 	struct bytes rest = bytes_of(&w->record);
 	struct record r;
@@ -93,15 +105,40 @@ static struct record record_of(const struct write *w)
 
 static struct value *merge(struct sim *s, uint32_t peer, uint32_t number)
 {
-	struct record r = record_of(&s->replicas.writes[number]);
+	struct record r = values_record(&s->replicas.writes[number]);
 	struct value *v = NULL;
-	enum err e = table_merge(node_values(s->peers.v[peer].node), &r,
-				 TABLE_UNLIMITED, &v);
+	enum err e;
 
+	r.sealed &= s->replicas.v[peer].now.role != ROLE_OLD;
+	e = table_merge(node_values(s->peers.v[peer].node), &r, TABLE_UNLIMITED,
+			&v);
 	if (e != ERR_OK)
 		check_failed(s, "R25", "peer %u does not store write %u: %s",
 			     peer, number, err_text(e));
 	return v;
+}
+
+/* Loads the disk. An upgrade drops the rows of owned keys, and doubts those. */
+static void restore(struct sim *s, uint32_t peer)
+{
+	const struct peer *p = &s->peers.v[peer];
+	const struct image *disk = &s->replicas.disks[p->place];
+	struct image *now = &s->replicas.v[peer].now;
+
+	values_copy(s, now, disk);
+	now->role = owners_role_at(s, p->place);
+	for (uint32_t key = 0; key < s->options.keys; key++) {
+		const struct write *w = &s->replicas.writes[now->held[key]];
+
+		if (now->held[key] == 0)
+			continue;
+		if (key >= s->options.owned || disk->role == now->role) {
+			merge(s, peer, now->held[key]);
+			continue;
+		}
+		doubts_add(&node_values(p->node)->doubts, values_record(w).key);
+		now->held[key] = 0;
+	}
 }
 
 void values_start(struct sim *s, uint32_t peer)
@@ -112,10 +149,7 @@ void values_start(struct sim *s, uint32_t peer)
 	struct replica *r = &all->v[peer];
 	const struct peer *p = &s->peers.v[peer];
 
-	values_copy(s, &r->now, &all->disks[p->place]);
-	for (uint32_t key = 0; key < s->options.keys; key++)
-		if (r->now.held[key] != 0)
-			merge(s, peer, r->now.held[key]);
+	restore(s, peer);
 	node_values(p->node)->complete = r->now.complete;
 	r->position = node_values(p->node)->serial;
 	r->started_ms = sim_now(s);
@@ -132,15 +166,17 @@ static void draw_request(struct sim *s, uint32_t key, struct buf *out)
 	struct rng *rng = &s->replicas.rng;
 	uint32_t most = s->options.value_bytes;
 	struct record r = { .deleted = sim_chance(rng, 4) == 0 };
-	char name[16];
+	struct buf name = { 0 };
 
-	snprintf(name, sizeof name, "key.%u", key);
-	r.key = text_of(name);
-	if (most > SMALL_BYTES && sim_chance(rng, 8) != 0)
+	owners_name_key(s, key, &name);
+	r.key = (struct plain_text){ name.data, name.len };
+	if (most > SMALL_BYTES &&
+	    (sim_chance(rng, 8) != 0 || is_file_key(r.key)))
 		most = SMALL_BYTES;
 	if (!r.deleted)
 		r.data = (struct bytes){ data, sim_chance(rng, most + 1) };
 	record_add(out, &r);
+	buf_free(&name);
 }
 
 static void write_one(struct sim *s, uint32_t peer)
@@ -168,13 +204,18 @@ static void write_one(struct sim *s, uint32_t peer)
 	if (table_stamp(t, bytes_of(&request), &how, &w->record) != ERR_OK)
 		abort();
 	buf_free(&request);
-	w->version = record_of(w).version;
-	w->deleted = record_of(w).deleted;
+	w->version = values_record(w).version;
+	w->deleted = values_record(w).deleted;
 	w->id = hash_of(w->record.data, w->record.len);
+	if (w->key < s->options.owned)
+		owners_seal(s, w);
+	w->judged = w->key < s->options.owned && !w->is_signed;
 	v = merge(s, peer, all->written); /* must replace what the writer saw */
 	if (v != NULL)
 		v->local = true;
 	w->serial = all->v[peer].written = t->written = ++t->serial;
+	if (w->is_signed)
+		all->v[peer].written_sealed = t->written_sealed = t->written;
 }
 
 void values_write(struct sim *s, uint32_t peer, uint32_t count)
@@ -187,20 +228,33 @@ void values_write(struct sim *s, uint32_t peer, uint32_t count)
 
 /* --- checks ------------------------------------------------------------ */
 
-static const struct image *across(const struct sim *s, uint32_t peer,
-				  uint32_t conn)
+uint32_t values_far_peer(const struct sim *s, uint32_t peer, uint32_t conn)
 {
 	const struct side *ends = s->net.v[conn].side;
 
-	return &s->replicas.v[ends[ends[0].peer == peer].peer].now;
+	return ends[ends[0].peer == peer].peer;
+}
+
+static const struct image *across(const struct sim *s, uint32_t peer,
+				  uint32_t conn)
+{
+	return &s->replicas.v[values_far_peer(s, peer, conn)].now;
 }
 
 void values_linked(struct sim *s, uint32_t peer, uint8_t slot)
 {
-	if (values_at(s, s->peers.v[peer].place) &&
-	    !s->replicas.v[peer].now.complete)
-		values_copy(s, &s->replicas.v[peer].linked[slot],
-			    across(s, peer, s->peers.v[peer].conn[slot]));
+	const struct peer *p = &s->peers.v[peer];
+	struct image *linked;
+	uint32_t far;
+
+	if (!values_at(s, p->place) || s->replicas.v[peer].now.complete)
+		return;
+	linked = &s->replicas.v[peer].linked[slot];
+	far = values_far_peer(s, peer, p->conn[slot]);
+	values_copy(s, linked, &s->replicas.v[far].now);
+	for (uint32_t key = 0;
+	     !owners_share(s, peer, far, key) && key < s->options.keys; key++)
+		linked->held[key] = 0;
 }
 
 /* Returns the write whose exact bytes a value has, or 0. */
@@ -209,9 +263,10 @@ static uint32_t number_of(const struct sim *s, const struct value *v)
 	const struct replicas *all = &s->replicas;
 	struct plain_text name = value_record(v).key;
 	struct hash id = hash_of(v->encoded, v->size);
+	const char *dot = memrchr(name.at, '.', name.n);
 	uint32_t key = 0, number;
 
-	for (size_t i = strlen("key."); i < name.n; i++)
+	for (size_t i = (size_t)(dot + 1 - name.at); i < name.n; i++)
 		key = 10 * key + (uint32_t)(name.at[i] - '0');
 	number = key < s->options.keys ? all->last_write[key] : 0;
 	while (number != 0 &&
@@ -228,11 +283,19 @@ static void check_order(struct sim *s, uint32_t peer, uint32_t number)
 	uint32_t before = all->writes[number].peer_before;
 	const struct write *w = &all->writes[before];
 
-	if (s->options.value_faults == 0 && before != 0 && w->key_before == 0 &&
+	if (s->options.value_faults == 0 && s->options.owned == 0 &&
+	    before != 0 && w->key_before == 0 &&
 	    all->last_write[w->key] == before &&
 	    all->v[peer].now.held[w->key] != before)
 		check_failed(s, "R25", "peer %u gets write %u before write %u",
 			     peer, number, before);
+}
+
+/* Returns whether the value is a write of the owner, with that write's seal. */
+static bool is_signed(const struct write *w, const struct value *v)
+{
+	return w->is_signed && value_size(v, true) == w->record.len &&
+	       memcmp(v->encoded, w->record.data, w->record.len) == 0;
 }
 
 /* Checks that a table only moves forward, so that no deleted value returns. */
@@ -249,32 +312,42 @@ static void check_change(struct sim *s, uint32_t peer, const struct value *v)
 			     "peer %u goes back from %s %u to write %u", peer,
 			     all->writes[*held].deleted ? "deletion" : "write",
 			     *held, number);
+	else if (all->writes[number].key < s->options.owned &&
+		 all->v[peer].now.role == ROLE_HONEST &&
+		 !is_signed(&all->writes[number], v))
+		check_failed(s, "R25",
+			     "peer %u has write %u without the owner's seal",
+			     peer, number);
 	check_order(s, peer, number);
 	*held = number;
 	all->changed_ms = sim_now(s);
 }
 
-/* Checks that the neighbor that acknowledges writes has them, or later ones. */
+/* Checks that the neighbor that acknowledges writes has them, or later ones.
+ * `sealed` selects the writes of the owner, or else those of ordinary keys. */
 static void check_acknowledged(struct sim *s, uint32_t peer, uint32_t conn,
-			       uint64_t taken)
+			       uint64_t taken, bool sealed)
 {
 	struct replicas *all = &s->replicas;
+	uint64_t *before =
+		sealed ? &all->v[peer].taken_sealed : &all->v[peer].taken;
 
-	for (uint32_t i = 1; i <= all->written; i++) {
+	for (uint32_t i = 1; taken != *before && i <= all->written; i++) {
 		const struct write *w = &all->writes[i];
 
-		if (w->peer != peer || w->serial <= all->v[peer].taken ||
-		    w->serial > taken)
+		if (w->peer != peer || w->serial <= *before ||
+		    w->serial > taken ||
+		    (sealed ? !w->is_signed : w->key < s->options.owned))
 			continue;
 		all->taken++;
 		if (conn == NOBODY ||
-		    !values_covers(s, across(s, peer, conn)->held[w->key], i))
+		    !values_keeps(s, across(s, peer, conn), i))
 			check_failed(s, "R25",
 				     "write %u of peer %u is acknowledged, but "
 				     "the neighbor lacks it",
 				     i, peer);
 	}
-	all->v[peer].taken = taken;
+	*before = taken;
 }
 
 static bool has_all(const struct sim *s, const struct image *a,
@@ -321,8 +394,11 @@ void values_changed(struct sim *s, uint32_t peer, uint32_t conn)
 
 	while ((v = table_next(node_values(n), &r->position)) != NULL)
 		check_change(s, peer, v);
-	if (o.taken != r->taken)
-		check_acknowledged(s, peer, conn, o.taken);
+	check_acknowledged(s, peer, conn, o.taken, false);
+	if (s->options.owned > 0) {
+		check_acknowledged(s, peer, conn, o.taken_sealed, true);
+		owners_check_doubts(s, peer);
+	}
 	if (complete && !r->now.complete && !may_be_complete(s, peer))
 		check_failed(s, "R25", "peer %u is complete too early", peer);
 	r->now.complete = complete;

@@ -11,9 +11,10 @@
 #include "base/buf.h"
 #include "base/rng.h"
 #include "core/event.h"
+#include "sim/owners.h"
 
 struct write {
-	struct buf record;
+	struct buf record; /* with its seal, if any */
 	struct hash id;
 	uint64_t version;
 	uint64_t serial; /* in the writer's table */
@@ -22,11 +23,13 @@ struct write {
 	uint32_t key, peer;
 	uint32_t key_before, peer_before; /* their previous writes, or 0 */
 	bool deleted, judged;
+	bool is_signed; /* by the owner of its key */
 };
 
 struct image {
 	uint32_t *held; /* a write for each key */
 	bool complete;
+	enum role role; /* of the daemon that has stored it */
 };
 
 /* Of one peer. It outlasts the process. */
@@ -35,6 +38,8 @@ struct replica {
 	struct image linked[LINK_SLOTS]; /* the neighbor, when the link began */
 	uint64_t position;               /* in the table's changes */
 	uint64_t taken, written;         /* serials */
+	uint64_t taken_sealed, written_sealed;
+	uint64_t doubts_ended;           /* how often */
 	int64_t skew_ms;                 /* of its clock */
 	int64_t started_ms;
 	uint32_t last_write;
@@ -62,6 +67,13 @@ void values_copy(const struct sim *s, struct image *to,
 		 const struct image *from);
 /* Returns whether write a is write b, or wins against it. */
 bool values_covers(const struct sim *s, uint32_t a, uint32_t b);
+/* Returns whether the table covers a write, and keeps a seal if that has one.
+ */
+bool values_keeps(const struct sim *s, const struct image *table,
+		  uint32_t number);
+struct record values_record(const struct write *w);
+/* Returns the peer at the other end of the connection. */
+uint32_t values_far_peer(const struct sim *s, uint32_t peer, uint32_t conn);
 
 /* Restores the table of a new daemon from the disk of its place. */
 void values_start(struct sim *s, uint32_t peer);

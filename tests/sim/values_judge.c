@@ -41,13 +41,10 @@ static bool reached_another(const struct sim *s, uint32_t number)
 {
 	const struct write *w = &s->replicas.writes[number];
 
-	for (uint32_t i = 0; i < s->peers.n; i++) {
-		const uint32_t *held = s->replicas.v[i].now.held;
-
-		if (i != w->peer && held != NULL &&
-		    values_covers(s, held[w->key], number))
+	for (uint32_t i = 0; i < s->peers.n; i++)
+		if (i != w->peer &&
+		    values_keeps(s, &s->replicas.v[i].now, number))
 			return true;
-	}
 	return false;
 }
 
@@ -59,7 +56,8 @@ static void judge_write(struct sim *s, uint32_t number,
 	struct write *w = &s->replicas.writes[number];
 	struct pending_write pending = { w->serial, sim_now(s) - w->merged_ms,
 					 .committed = o->disk == DISK_WORKING,
-					 .left_ms = INT32_MAX };
+					 .left_ms = INT32_MAX,
+					 .sealed = w->is_signed };
 	struct value_result r = { VALUE_OK };
 	enum write_verdict verdict = value_judge_write(o, &pending, &r);
 

@@ -117,7 +117,7 @@ static void fault(struct sim *s, struct plan *plan, uint32_t peer)
 	const struct replicas *all = &s->replicas;
 	const struct image disks[] = { all->v[peer].now,
 				       all->backups[s->peers.v[peer].place],
-				       { NULL, false } };
+				       { 0 } };
 	uint32_t kind = chance(s, 5);
 
 	if (kind < 3)
@@ -185,17 +185,17 @@ static void write_and_disturb(struct sim *s)
 
 /* --- the end ----------------------------------------------------------- */
 
-/* Raises each of `best` to the winner among the living daemons. */
+/* Raises each of `best` to the winner among the living daemons. Only honest
+ * ones count for an owned key. */
 static void find_winners(const struct sim *s, uint32_t *best)
 {
 	for (uint32_t i = 0; i < s->peers.alive_n; i++) {
-		const uint32_t *held =
-			s->replicas.v[s->peers.alive[i]].now.held;
+		const struct image *now = &s->replicas.v[s->peers.alive[i]].now;
+		uint32_t key = now->role == ROLE_HONEST ? 0 : s->options.owned;
 
-		for (uint32_t key = 0; held != NULL && key < s->options.keys;
-		     key++)
-			if (!values_covers(s, best[key], held[key]))
-				best[key] = held[key];
+		for (; now->held != NULL && key < s->options.keys; key++)
+			if (!values_covers(s, best[key], now->held[key]))
+				best[key] = now->held[key];
 	}
 }
 
@@ -210,11 +210,12 @@ static bool answers_all(const struct sim *s, uint32_t peer)
 		 r.status == VALUE_OK));
 }
 
-/* Returns NULL, or what a daemon still lacks. */
+/* Returns NULL, or what a daemon still lacks. Until all daemons are honest, the
+ * owned keys need only be equal among honest neighbors. */
 static const char *find_lack(const struct sim *s, const uint32_t *best,
 			     uint32_t *peer)
 {
-	uint32_t daemons = 0;
+	uint32_t daemons = 0, first = s->owners.upgraded ? 0 : s->options.owned;
 
 	for (uint32_t i = 0; i < s->peers.alive_n; i++)
 		daemons += s->replicas.v[s->peers.alive[i]].now.held != NULL;
@@ -224,7 +225,7 @@ static const char *find_lack(const struct sim *s, const uint32_t *best,
 		*peer = s->peers.alive[i];
 		if (r->now.held == NULL)
 			continue;
-		for (uint32_t key = 0; key < s->options.keys; key++)
+		for (uint32_t key = first; key < s->options.keys; key++)
 			if (r->now.held[key] != best[key])
 				return "a winning record";
 		if (!r->now.complete)
@@ -233,6 +234,8 @@ static const char *find_lack(const struct sim *s, const uint32_t *best,
 			return "the means to answer every request";
 		if (r->taken < r->written)
 			return "an acknowledgement";
+		if (s->options.owned > 0 && owners_find_lack(s, *peer) != NULL)
+			return owners_find_lack(s, *peer);
 	}
 	return NULL;
 }
@@ -250,10 +253,14 @@ static void check_neighbors(struct sim *s, uint32_t peer)
 		const struct side *ends = s->net.v[p->conn[v[i].link]].side;
 		const struct side *far = &ends[ends[0].peer == peer];
 		const uint32_t *held = s->replicas.v[far->peer].now.held;
+		uint32_t first = owners_share(s, peer, far->peer, 0)
+					 ? 0
+					 : s->options.owned;
 
 		if (held != NULL && far->state == SIDE_LINKED &&
 		    v[i].since_ms + STALLED_MS < sim_now(s) &&
-		    memcmp(own, held, s->options.keys * sizeof *own) != 0)
+		    memcmp(own + first, held + first,
+			   (s->options.keys - first) * sizeof *own) != 0)
 			check_failed(s, "R25",
 				     "the neighbors %u and %u stay different",
 				     peer, far->peer);
@@ -268,18 +275,16 @@ static void check_stalled(struct sim *s, int64_t begin_ms)
 			check_neighbors(s, s->peers.alive[i]);
 }
 
-void values_run(struct sim *s)
+/* Runs until no daemon lacks anything. */
+static void converge(struct sim *s, uint32_t *best)
 {
 	struct replicas *all = &s->replicas;
-	uint32_t *best = sim_alloc(s->options.keys, sizeof *best),
-		 peer = NOBODY;
 	int64_t most_ms =
 		s->options.without_values > 0 ? MEET_MAX_MS : CONVERGE_MAX_MS;
-	int64_t begin_ms;
+	int64_t begin_ms = sim_now(s);
+	uint32_t peer = NOBODY;
 	const char *lack;
 
-	write_and_disturb(s);
-	begin_ms = sim_now(s);
 	find_winners(s, best);
 	do {
 		sim_run(s, sim_now(s) + STEADY_MS);
@@ -294,5 +299,32 @@ void values_run(struct sim *s)
 		all->converged_ms = all->changed_ms > begin_ms
 					    ? all->changed_ms - begin_ms
 					    : 0;
+}
+
+/* Restarts the forgers and the old daemons as honest ones, with their disks. */
+static void upgrade(struct sim *s)
+{
+	struct plan plan = { .end_ms = sim_now(s) };
+
+	s->owners.upgraded = true;
+	for (uint32_t peer = 0; peer < s->peers.n; peer++) {
+		const struct image *now = &s->replicas.v[peer].now;
+
+		if (s->peers.v[peer].node != NULL && now->role != ROLE_HONEST)
+			crash(s, &plan, peer, now);
+	}
+	run_until(s, &plan, plan.end_ms);
+}
+
+void values_run(struct sim *s)
+{
+	uint32_t *best = sim_alloc(s->options.keys, sizeof *best);
+
+	write_and_disturb(s);
+	converge(s, best);
+	if (s->options.owned > 0 && s->check.violations == 0) {
+		upgrade(s);
+		converge(s, best);
+	}
 	free(best);
 }
