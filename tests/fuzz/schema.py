@@ -226,7 +226,7 @@ SCHEMA = {
              {"sums": decoded(lambda b: len(b) in (0, 256 * 16)),
               "again": boolean, "complete": boolean, "mute": boolean,
               "refused": boolean, "current": boolean, "total": hash_, "bulk": boolean,
-              "full": boolean}),
+              "full": boolean, "seals": boolean}),
     "Get Ids": ({"round": number}, {"sums": decoded(lambda b: len(b) in (0, 256 * 16))}),
     "Ids": ({"round": number}, {"ids": decoded(lambda b: True)}),
     "Ids End": ({"round": number}, {"equal": decoded(lambda b: len(b) in (0, 32))}),
