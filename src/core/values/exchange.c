@@ -19,7 +19,15 @@
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
 #define PAUSE_FIRST_MS 4000 /* between answers to a table that refuses them */
 #define PAUSE_MAX_MS 3600000 /* it doubles up to this */
-#define BULK_BYTES (RECORDS_PART_BYTES / 2) /* a frame that shows progress */
+
+/* Returns whether a frame is part of a large transfer, and so shows progress.
+ * SEALS_MAX keeps those with owned records smaller. */
+static bool is_large(struct bytes records)
+{
+	return records.n >= RECORDS_PART_BYTES / 2 ||
+	       (records.n >= SEALS_MAX * SEAL_BYTES &&
+		records_have_owner(records));
+}
 
 static bool trusts_us(const struct step *s, uint8_t slot)
 {
@@ -175,7 +183,7 @@ static void feed(struct step *s, uint8_t slot)
 		m->serial = asks ? (l->asked = t->serial) : 0;
 		note_frame(l, s->now);
 	}
-	if (l->answers != 0 && part.n >= BULK_BYTES)
+	if (l->answers != 0 && is_large(part))
 		l->answer_ms = s->now;
 	if (at_end && l->answers != 0) {
 		if (l->list.in_turn && s->x->resume_ms != NEVER_MS)
@@ -437,7 +445,7 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
 	grown = merge(s, slot, m);
-	if (m->records.n >= BULK_BYTES)
+	if (is_large(m->records))
 		l->progress_ms = s->now;
 	if (m->taken <= x->table.serial)
 		x->taken = MAX(x->taken, m->taken);
@@ -448,8 +456,7 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	if (!l->awaited && !l->lacking && m->serial != 0)
 		say_values(s, slot)->taken = m->serial;
 	await_quiet(x, s->now,
-		    m->round == l->round ||
-			    (grown && m->records.n >= BULK_BYTES));
+		    m->round == l->round || (grown && is_large(m->records)));
 	if ((!x->table.complete || l->lacking) && x->due_ms == NEVER_MS)
 		x->due_ms = s->now + QUIET_MS;
 }

@@ -380,3 +380,27 @@ OWNED_TEST(fetched_chunks_wait_for_a_ping_after_each_window)
 	assert_true(sent(0).seals == left && left < 2 * SEALS_MAX);
 	assert_int_equal(sent(0).serial, table()->serial);
 }
+
+OWNED_TEST(windows_of_a_relayed_table_postpone_completion)
+{
+	bool verified[SEALS_MAX];
+
+	memset(verified, true, sizeof verified);
+	befriend(0, SEALS);
+	for (unsigned n = 0; n < 20 * SEALS_MAX;) {
+		struct buf b = { 0 };
+		char key[64];
+
+		do {
+			(void)snprintf(key, sizeof key, OWNED "%u", n);
+			add_sealed(&b, key, 1, 1);
+		} while (++n % SEALS_MAX != 0);
+		hear_values(0, (struct msg_values){ .records = bytes_of(&b),
+						    .verified = verified });
+		buf_free(&b);
+		(void)tick_heard_until(f, EF_LEAVE, 500);
+		assert_false(table()->complete);
+	}
+	(void)tick_heard_until(f, EF_LEAVE, 2000);
+	assert_true(table()->complete);
+}
