@@ -12,6 +12,7 @@
 #include "engine/member/seals.h"
 #include "wire/codec.h"
 #include "wire/gather.h"
+#include "wire/record.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -172,14 +173,10 @@ static enum err next(struct member *me, struct link *l, struct reading *r)
 		m.type = m.type == MSG_PING ? MSG_LIVELINESS
 					    : MSG_LIVELINESS_REPLY;
 	e = end_batch(r);
-	if (m.type == MSG_VALUES && !seals_verify(me, &l->who, &m.values)) {
-		r->why = err_text(ERR_NOMEM);
-		e = ERR_NOMEM;
-	}
 	if (e == ERR_OK)
 		r->v[r->n++] = (struct arrival){ .control = m };
 	else
-		clear_control(&m);
+		message_clear(&m);
 	return e;
 }
 
@@ -340,14 +337,40 @@ static void own_fault(struct member *me, struct link *l, enum err e)
 	       e == ERR_SYSTEM ? strerror(errno) : err_text(e), DOWN_LOCAL);
 }
 
+/* Verifies seals, and gives the arrivals to the hub. Those that precede owned
+ * records do not wait for their verification. */
+static void hand_over(struct member *me, struct link *l, struct reading *r,
+		      struct buf *news)
+{
+	size_t from = 0, n;
+
+	for (n = 0; n < r->n; n++) {
+		struct message *m = &r->v[n].control;
+
+		if (m->type != MSG_VALUES ||
+		    !records_have_owner(m->values.records))
+			continue;
+		if (n > from)
+			hub_on_arrivals(me->hub, l, r->v + from, n - from,
+					news);
+		from = n;
+		if (!seals_verify(me, &l->who, &m->values)) {
+			r->breach = ERR_NOMEM;
+			r->why = err_text(ERR_NOMEM);
+			break;
+		}
+	}
+	if (n > from)
+		hub_on_arrivals(me->hub, l, r->v + from, n - from, news);
+}
+
 /* Some of what is there; false when the link is over. */
 static bool take_some(struct member *me, struct link *l, struct reading *r)
 {
 	bool logs = log_wants(me->log, LOG_INFO);
 
 	collect(me, l, r);
-	if (r->n > 0)
-		hub_on_arrivals(me->hub, l, r->v, r->n, logs ? &r->news : NULL);
+	hand_over(me, l, r, logs ? &r->news : NULL);
 	for (size_t i = 0; i < r->n && logs; i++)
 		log_arrival(me, l, &r->v[i], &r->news);
 	if (r->n > 0 && r->v[0].messages != NULL && r->v[0].messages->n >= BUSY)
