@@ -236,8 +236,14 @@ owner_scenario() {
 	draw --without-seals 0 0.3 0.3 0.7
 	# Later options win: imports, which are offered, and fill the window of seals.
 	case $(($1 % 20)) in
-	3 | 13) options+=(--writes 80 --imports 20 --value-data 20000) ;;
-	7) options+=(--peers 4 --writes 600 --imports 400 --owned 500 --keys 600 --value-data 10) ;;
+	3 | 13)
+		options+=(--peers 7 --forgers 0.2 --without-seals 0.4 --owned 40 --keys 60
+			--writes 150 --imports 30 --value-data 20000)
+		;;
+	7)
+		options+=(--peers 5 --forgers 0.2 --without-seals 0.2 --owned 500 --keys 600
+			--writes 900 --imports 400 --value-data 10)
+		;;
 	esac
 	below 8
 	[ "$REPLY" != 0 ] || options+=(--through-codec)
