@@ -7,13 +7,12 @@
 
 static struct owner_name name_of(const uint8_t public_key[KEY_BYTES])
 {
-	static const char digits[] = "0123456789abcdefghjkmnpqrstvwxyz";
 	struct owner_name name = { OWNER_PREFIX };
 	uint8_t hash[HASH_FULL_BYTES];
 
 	hash_full(NAME_LINE, strlen(NAME_LINE), public_key, KEY_BYTES, hash);
 	for (size_t i = 0; i < OWNER_ID_TEXT; i++)
-		name.s[strlen(OWNER_PREFIX) + i] = digits[hash[i] & 31];
+		name.s[strlen(OWNER_PREFIX) + i] = OWNER_DIGITS[hash[i] & 31];
 	return name;
 }
 

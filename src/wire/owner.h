@@ -5,8 +5,6 @@
 
 #include "wire/record.h"
 
-#define OWNER_ID_TEXT 20 /* characters of 5 bits */
-
 struct owner_name {
 	char s[sizeof OWNER_PREFIX + OWNER_ID_TEXT];
 };

@@ -113,7 +113,7 @@ def test_an_upgrade_drops_unsigned_rows_and_keeps_its_own_writes(net, released):
     office.up().process.wait_log("values.dropped: ")
     dropped.rmdir()
     office.wait_status(values_file="ok")
-    office.process.wait_log("dropped 3 owned keys(.*\n)+.*this machine wrote 3 of them")
+    office.process.wait_log("dropped 3 owned keys(.*\n)+.*3 of them may exist nowhere else")
     office.restart()
     assert sorted(json.loads(line)["key"] for line in dropped.read_text().splitlines()) == [
         f"file~{CATALOG}", JAM, TEA]
@@ -134,6 +134,19 @@ def test_an_upgrade_drops_unsigned_rows_and_keeps_its_own_writes(net, released):
         till.restart()
     assert till.set_aside() == office.set_aside() == []
     assert not till.journal.with_name("values.dropped").exists()
+
+
+@only("0.10.0")
+def test_an_upgrade_keeps_the_keys_that_only_look_owned(net, released):
+    net.start_seeds(1)
+    till, office = old_host(net, released, "till"), old_host(net, released, "office")
+    word, number = "seedpeer.owner.customerservices.a", "seedpeer.owner.0123456789abcdef.a"
+    office.put({word: "1", number: "2"})
+    till.wait_values({word: "1", number: "2"})
+    till.down()
+    till.up(program=PEER).wait_values({word: "1"})
+    kept = json.loads(till.journal.with_name("values.dropped").read_text())
+    assert (kept["key"], kept["data"]) == (number, "2")
 
 
 @only("0.10.0")

@@ -38,7 +38,9 @@ bool dropped_take_row(struct values *v, struct value_table *t,
 		return true;
 	doubts_add(&t->doubts, r->key);
 	d->keys++;
-	if (is_own_write(v->me->config, r)) {
+	/* No neighbor can supply a key whose owner cannot exist. */
+	if (is_own_write(v->me->config, r) ||
+	    !owner_is_possible(key_owner(r->key))) {
 		value_format(&d->own, r, true);
 		d->own_keys++;
 	}
@@ -143,8 +145,8 @@ static void log_dropped(struct values *v)
 		 d->keys, d->keys == 1 ? "" : "s");
 	if (d->own_keys > 0)
 		log_warn(v->me->log, "values",
-			 "this machine wrote %zu of them; check %s, and import "
-			 "it with put --json",
+			 "%zu of them may exist nowhere else; check %s, and "
+			 "import it with put --json",
 			 d->own_keys, state_path(d->state, DROPPED_FILE));
 }
 
