@@ -5,6 +5,7 @@ import contextlib
 import gc
 import json
 import os
+import random
 import select
 import signal
 import socket
@@ -13,6 +14,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from types import SimpleNamespace
 
 import pytest
 from api_host import TOKEN, ApiHost
@@ -72,6 +74,90 @@ def test_numbers_go_out_in_order_also_in_a_replay(shop, seedpeer):
         assert replay == ["FileExistsError"] * 2 + ["Sent"] * 11
     run(seedpeer, use)
     assert shop.texts() == [f"till {n}" for n in range(1, 41)]
+
+
+def test_waiting_numbers_go_out_in_rising_order(shop, seedpeer):
+    async def use(peer):
+        numbers = random.Random(1).sample(range(1, 21), 20)
+        assert await kinds(*(sell(peer, n) for n in numbers)) == ["Sent"] * 20
+        shop.down()
+        calls = []
+        for number in 21, 24, 22, 23:
+            calls.append(sell(peer, number))
+            await asyncio.sleep(0.01)
+        await asyncio.to_thread(shop.up)
+        assert await kinds(*calls) == ["Sent"] * 4
+    run(seedpeer, use)
+    assert shop.texts() == [f"till {n}" for n in range(1, 25)]
+
+
+def test_a_failure_stops_the_higher_numbers_whatever_the_order_of_the_calls(shop, seedpeer):
+    async def use(peer):
+        assert await kinds(sell(peer, 3), sell(peer, 2, data=7), sell(peer, 1)) == \
+            ["BlockingIOError", "TypeError", "Sent"]
+        for number, invalid, error in (2, 0, "ValueError"), (3, "4", "TypeError"):
+            assert await kinds(sell(peer, number), sell(peer, invalid), sell(peer, 9)) == \
+                ["Sent", error, "BlockingIOError"]
+        high, leaver, low = sell(peer, 6), sell(peer, 5), sell(peer, 4)
+        await asyncio.sleep(0)
+        leaver.cancel()
+        assert await kinds(high, leaver, low) == ["BlockingIOError", "CancelledError", "Sent"]
+        unstarted, behind = sell(peer, 5), sell(peer, 6)
+        unstarted.cancel()
+        assert await kinds(unstarted, behind) == ["CancelledError", "Sent"]
+    run(seedpeer, use)
+    assert shop.texts() == [f"till {n}" for n in (1, 2, 3, 4, 6)]
+
+
+def test_stopped_numbers_end_in_rising_order_so_that_their_retries_do(shop, seedpeer):
+    async def use(peer):
+        shop.down()
+        calls, ends = {n: sell(peer, n) for n in (3, 1, 4, 2)}, []
+        for call in calls.values():
+            call.add_done_callback(ends.append)
+        await asyncio.sleep(0)
+        await asyncio.sleep(0.01)
+        calls[1].cancel()
+        await kinds(*calls.values())
+        assert ends == [calls[n] for n in (1, 2, 3, 4)]
+    run(seedpeer, use)
+
+
+@pytest.mark.parametrize("timeout, left, publishes, limits", [
+    (2, 1.5, True, (1.5,)),
+    (2, 0.01, True, (0.8, 0.96)),
+    (2, -0.1, True, (0.8, 0.85)),
+    (2, -0.2, True, None),
+    (Decimal("0.1"), -0.2, True, (0.1, 0.75)),
+    (2, 0.01, False, (0.01,)),
+    (2, -5, False, (0.001,))])
+def test_the_limits_of_a_late_call(seedpeer, monkeypatch, timeout, left, publishes, limits):
+    monkeypatch.setattr(seedpeer, "time", SimpleNamespace(monotonic=lambda: 0))
+    if limits is None:
+        with pytest.raises(BlockingIOError, match="not begun"):
+            seedpeer._limits(timeout, left, publishes)
+    else:
+        assert seedpeer._limits(timeout, left, publishes) == pytest.approx(limits)
+
+
+def test_a_late_publish_gets_more_time_but_does_not_wait_for_a_frozen_daemon(shop, seedpeer,
+                                                                             monkeypatch):
+    async def use(peer):
+        monkeypatch.setattr(seedpeer, "_deadline", lambda _: time.monotonic())  # no time is left
+        monkeypatch.setattr(seedpeer, "_LEAST_SECONDS", T)
+        monkeypatch.setattr(seedpeer, "_LATE_SECONDS", 2 * T)
+        shop.process.send_signal(signal.SIGSTOP)
+        calls = sell(peer, 1), asyncio.ensure_future(peer.publish("tea", timeout=T))
+        await asyncio.sleep(0.1)
+        shop.process.send_signal(signal.SIGCONT)
+        assert await kinds(*calls) == ["Sent"] * 2
+
+        monkeypatch.setattr(seedpeer, "_limits", lambda *_: (10 * T, 0.1))
+        shop.process.send_signal(signal.SIGSTOP)
+        ends = await kinds(sell(peer, 2), sell(peer, 3))
+        shop.process.send_signal(signal.SIGCONT)
+        assert ends == ["TimeoutError", "BlockingIOError"]
+    run(seedpeer, use)
 
 
 def test_no_number_is_published_after_one_that_is_invalid(shop, seedpeer):
