@@ -178,6 +178,7 @@ def test_a_replaced_version_keeps_its_age(net, released, clock):
 
 @since("0.8.0")
 def test_remembered_addresses_serve_without_a_name_server(net, released, names):
+    """The release also reads a file with more addresses than it would write."""
     def list_seeds(program, name):
         net.config.write_text(f"[seeds]\nnode1 = {name}:{port}\n[peer]\nstate_dir = state\n")
         done = net.run(program, "list", env={**names, "NAME_MOVED": "never"})
@@ -189,3 +190,9 @@ def test_remembered_addresses_serve_without_a_name_server(net, released, names):
     list_seeds(released / "bin/peer", "moving.test")
     (state / "addresses-moving.test").rename(state / "addresses-later.test")
     list_seeds(PEER, "later.test")
+
+    list_seeds(PEER, "nine.test")
+    assert len((state / "addresses-nine.test").read_text().splitlines()) == 1 + 9
+    for path in state.glob("addresses-nine.test*"):
+        path.rename(state / path.name.replace("nine", "never"))
+    list_seeds(released / "bin/peer", "never.test")

@@ -4,7 +4,7 @@
  * 127.0.0.1, and "own.test" 127.0.1.1, as the own name on Debian; for
  * "slow.test" there is no answer, for "later.test" none yet, and "never.test"
  * is no host. "moving.test" is 127.0.0.1, and 127.0.0.2 once the file exists
- * that NAME_MOVED names.
+ * that NAME_MOVED names. "nine.test" is [::1], and 127.0.0.1 to 127.0.0.8.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,11 +22,14 @@ typedef int make(int domain, int type, int protocol);
 int getaddrinfo(const char *host, const char *service,
 		const struct addrinfo *hints, struct addrinfo **out)
 {
-	static const char *const known[][3] = {
+	static const char *const known[][11] = {
 		{ "both.test", "::1", "127.0.0.1" },
 		{ "two.test", "127.0.0.2", "127.0.0.1" },
 		{ "own.test", "127.0.1.1", "127.0.1.1" },
-		{ NULL, NULL, NULL }
+		{ "nine.test", "::1", "127.0.0.1", "127.0.0.2", "127.0.0.3",
+		  "127.0.0.4", "127.0.0.5", "127.0.0.6", "127.0.0.7",
+		  "127.0.0.8" },
+		{ NULL }
 	};
 	lookup *real = (lookup *)dlsym(RTLD_NEXT, "getaddrinfo");
 	const char *moved = getenv("NAME_MOVED");
@@ -44,9 +47,13 @@ int getaddrinfo(const char *host, const char *service,
 		i++;
 	if (known[i][0] == NULL)
 		return real(host, service, hints, out);
-	error = real(known[i][1], service, hints, out);
-	return error != 0 ? error
-			  : real(known[i][2], service, hints, &(*out)->ai_next);
+	for (const char *const *a = known[i] + 1; *a != NULL; a++) {
+		error = real(*a, service, hints, out);
+		if (error != 0)
+			return error;
+		out = &(*out)->ai_next;
+	}
+	return 0;
 }
 
 int socket(int domain, int type, int protocol)

@@ -99,3 +99,18 @@ TEST(an_address_that_the_name_has_gained_is_remembered)
 	remembered_write("a", &a, true);
 	assert_int_equal(remembered_read("a").n, 2);
 }
+
+TEST(eight_addresses_of_each_family_are_remembered_in_order)
+{
+	struct addresses a = { .n = 16 }, back;
+
+	for (size_t i = 0; i < a.n; i++) {
+		a.v[i].family = i < 8 ? ADDR_V6 : ADDR_V4;
+		memset(a.v[i].ip, 200 + (int)i, i < 8 ? 16 : 4);
+	}
+	remembered_write("a", &a, true);
+	back = remembered_read("a");
+	assert_int_equal(back.n, a.n);
+	for (size_t i = 0; i < a.n; i++)
+		assert_true(addr_same_host(&back.v[i], &a.v[i]));
+}

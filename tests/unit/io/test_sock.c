@@ -375,9 +375,12 @@ int __real_getaddrinfo(const char *host, const char *service,
 void __wrap_freeaddrinfo(struct addrinfo *list);
 void __real_freeaddrinfo(struct addrinfo *list);
 
-/* "many" has twelve addresses, of which each comes twice. */
-static struct addrinfo answers[24];
-static struct sockaddr_in names[24];
+/* "many" has twelve IPv6 and then twelve IPv4 addresses. Each comes twice. */
+static struct addrinfo answers[48];
+static union {
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+} names[48];
 static bool freed;
 
 int __wrap_getaddrinfo(const char *host, const char *service,
@@ -386,9 +389,19 @@ int __wrap_getaddrinfo(const char *host, const char *service,
 	if (strcmp(host, "many") != 0)
 		return __real_getaddrinfo(host, service, hints, out);
 	for (size_t i = 0; i < COUNT_OF(answers); i++) {
-		names[i].sin_family = AF_INET;
-		names[i].sin_port = htons((uint16_t)atoi(service));
-		names[i].sin_addr.s_addr = htonl(0x0a000001u + (uint32_t)i / 2);
+		uint16_t port = htons((uint16_t)atoi(service));
+		uint8_t nth = (uint8_t)(i % 24 / 2 + 1);
+
+		if (i < 24)
+			names[i].v6 = (struct sockaddr_in6){
+				AF_INET6, port,
+				.sin6_addr.s6_addr = { 0xfd, 0, 0, nth }
+			};
+		else
+			names[i].v4 = (struct sockaddr_in){
+				AF_INET, port,
+				.sin_addr.s_addr = htonl(0x0a000000u + nth)
+			};
 		answers[i] = (struct addrinfo){
 			.ai_addr = (struct sockaddr *)&names[i],
 			.ai_addrlen = sizeof names[i],
@@ -409,16 +422,17 @@ void __wrap_freeaddrinfo(struct addrinfo *list)
 		__real_freeaddrinfo(list);
 }
 
-TEST(of_a_name_with_many_addresses_it_takes_eight)
+TEST(of_a_name_with_many_addresses_it_takes_eight_of_each_family)
 {
 	struct addr *v = calloc(SOCK_RESOLVE_MAX, sizeof *v);
 	size_t n = 0;
 
 	assert_non_null(v);
 	assert_ok(sock_resolve("many", 80, v, &n));
-	assert_int_equal(n, SOCK_RESOLVE_MAX);
+	assert_int_equal(n, 16);
 	for (size_t i = 0; i < n; i++) {
-		assert_int_equal(v[i].ip[3], i + 1);
+		assert_int_equal(v[i].family, i < 8 ? ADDR_V6 : ADDR_V4);
+		assert_int_equal(v[i].ip[3], i % 8 + 1);
 		assert_int_equal(v[i].port, 80);
 	}
 	assert_true(freed);
