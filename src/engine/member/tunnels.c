@@ -1,6 +1,6 @@
 #include "engine/member/tunnels.h"
 
-#include "io/net/lookup.h"
+#include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
@@ -12,6 +12,7 @@
 
 #define PAUSE_MS 250 /* before a tunnel is dialed again; it doubles */
 #define PAUSE_MAX_MS 8000
+#define STAY_MS 60000 /* after a move; a name's answers may alternate */
 #define CALLS_MAX 64 /* that are being accepted */
 #define RINGS_MAX 1024 /* that wait for that */
 #define ACCEPT_PAUSE_MS 50
@@ -24,6 +25,7 @@ struct tunnel {
 	struct config_seed seed;
 	struct identity self;
 	struct addr address;  /* at which the seed has answered */
+	int64_t stay_ms;      /* until then, it follows no move of the seed */
 	atomic_bool obsolete; /* another one takes its place, if any */
 	struct addr lan[LAN_MAX]; /* as this seed says; under the lock */
 	size_t lan_count;
@@ -125,7 +127,21 @@ static void note_lan(struct tunnel *l, const struct msg_relay *m)
 	mutex_unlock(&l->owner->mu);
 }
 
-/* Pings the seed and takes its calls, until the tunnel fails or is obsolete. */
+/* The seed's former server may keep running, but callers no longer ask it. */
+static bool follows_move(struct tunnel *l)
+{
+	if (clock_ms() < l->stay_ms ||
+	    !seed_names_has_left(&l->seed, &l->address))
+		return false;
+	l->stay_ms = clock_ms() + STAY_MS;
+	log_event(l->owner->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
+		  &l->address, "seed %s has moved to another address",
+		  l->seed.name);
+	return true;
+}
+
+/* Pings the seed and takes its calls, until the tunnel fails or is obsolete.
+ * ERR_OK: the seed has moved. */
 static enum err hold_tunnel(struct tunnel *l, struct talk *t,
 			    const struct config_liveness *c)
 {
@@ -152,6 +168,8 @@ static enum err hold_tunnel(struct tunnel *l, struct talk *t,
 			ping_ms = clock_ms() + c->interval_ms;
 		}
 		message_clear(&m);
+		if (follows_move(l))
+			return ERR_OK;
 	}
 	return ERR_STOPPED;
 }
@@ -243,7 +261,8 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 		note_lan(l, &(struct msg_relay){ 0 });
 		message_clear(&reply);
 		talk_close(&t);
-		if (e == ERR_KEY) /* a rotation needs no warning */
+		/* Neither a move nor a key rotation needs a warning. */
+		if (e == ERR_OK || e == ERR_KEY)
 			return open_ms;
 	}
 	if (e != ERR_STOPPED && !l->obsolete)

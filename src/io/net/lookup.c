@@ -202,6 +202,17 @@ void lookup_confirm(const char *host, const struct addr *who, bool switched)
 	remembered_write(remembered_proven(host).s, &a, true);
 }
 
+/* A full list may be another part of a longer answer each time. */
+bool lookup_is_retired(const char *host, const struct addr *a)
+{
+	struct name x = await(host, NULL, 0, 0);
+
+	return x.proven.n > 0 && !addresses_have(&x.proven, a) &&
+	       !addresses_have(&x.last, a) &&
+	       addresses_part(x.proven.v, x.proven.n, a->family) <
+		       SOCK_FAMILY_MAX;
+}
+
 bool lookup_blame(const char *host, const struct addr *who, enum err e,
 		  size_t seeds)
 {

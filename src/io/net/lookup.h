@@ -53,7 +53,10 @@ bool lookup_has_moved(const char *host, const struct addr *from,
 /* Records that a seed has authenticated there, which retires the name's former
  * addresses. switched: its usual family has failed, so keep this one. */
 void lookup_confirm(const char *host, const struct addr *who, bool switched);
-/* Records that none answers there. If the name server's addresses are new, the
+/* Returns whether lookup_confirm has retired that address, and the name has not
+ * regained it. It starts no look-up. */
+bool lookup_is_retired(const char *host, const struct addr *a);
+/* Records that no seed answers. If the name server's addresses are new, the
  * former ones then serve for a minute, or until they have failed once for each
  * of the name's `seeds`; meanwhile the error is ERR_MISLED. Returns whether
  * `who` is such a former address. ERR_KEY never leads back to one, because an

@@ -5,7 +5,7 @@ import re
 import bad_days_fleet
 import pytest
 from hosts import ROUTER, run
-from net import SEED, wait_until
+from net import SEED, holds, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
@@ -174,6 +174,32 @@ def test_a_new_address_replaces_the_old_once_a_seed_authenticates_there(site):
     done = site.shop.run("doctor")
     assert f"{ROUTER}:5345: connection refused" in done.stdout.decode(), "the name's own address"
     assert f"{old}:5345" not in done.stdout.decode()
+
+
+def test_a_tunnel_follows_a_moved_seed_while_the_old_one_runs(site):
+    def leads_to_a_seed(address):
+        site.resolve([(address, 0)])
+        return site.shop.ask("--to", str(site.shop.port), "reach")[0]["names"]
+
+    def stays(moves):
+        holds(lambda: site.shop.process.synced_log().count("has moved") == moves, 0.5)
+    old, new = site.network.address(1), site.network.address(2)
+    site.shop.configure({"liveness.interval": "100ms"})
+    site.use_entries("host-0.test")
+    site.resolve([(old, 0)])
+    site.start()
+    wait_until(lambda: site.tunnels() == {old})
+    assert not leads_to_a_seed(ROUTER)
+    stays(moves=0)
+
+    wait_until(lambda: leads_to_a_seed(new))
+    wait_until(lambda: site.tunnels() == {old, new})
+    site.servers[1].seed.wait_log("line ended")
+    wait_until(site.shop_answers)
+    assert "does not relay" not in site.shop.process.synced_log()
+
+    wait_until(lambda: leads_to_a_seed(old))
+    stays(moves=1)  # answers that alternate must not keep the tunnel closed
 
 
 def test_a_refused_key_does_not_lead_back_to_the_former_address(site):

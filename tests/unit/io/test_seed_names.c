@@ -3,6 +3,7 @@
 #include "sockets.h"
 
 #include "io/net/family.h"
+#include "io/net/translated.h"
 
 #include <netdb.h>
 
@@ -239,4 +240,47 @@ TEST(a_silent_family_gets_its_lead)
 	assert_true(clock_ms() - began_ms >= FAMILY_LEAD_MS);
 	sock_close(listener);
 	full_listener_close(&silent);
+}
+
+static struct addr host_at(char digit)
+{
+	return (struct addr){ { 127, 0, 0, (uint8_t)(digit - '0') },
+			      .family = ADDR_V4 };
+}
+
+TEST(a_seed_has_left_an_address_once_its_name_leads_to_a_seed_elsewhere)
+{
+	static const struct {
+		const char *answer;
+		bool authenticates; /* at the first address of the answer */
+		bool has_left;      /* 127.0.0.1 */
+	} steps[] = {
+		{ "2", false, false }, { "1", true, false },
+		{ "2", false, false }, { "", false, false },
+		{ "21", true, false }, { "23457890", true, false },
+		{ "2", true, true },   { "", false, true },
+		{ "1", false, false }, { "2", false, true },
+	};
+	struct config_seed seed = { .host = "moving.example",
+				    .port = (uint16_t)getpid() };
+	struct addr old = host_at('1');
+	size_t count;
+	int mark;
+
+	for (size_t i = 0; i < COUNT_OF(steps); i++) {
+		struct addr first = host_at(*steps[i].answer);
+
+		answer = steps[i].answer;
+		do
+			(void)asked(&seed, ADDR_V4, &count);
+		while (lookup_doubt(seed.host) == ERR_TIMEOUT);
+		if (steps[i].authenticates)
+			lookup_confirm(seed.host, &first, false);
+		assert_int_equal(seed_names_has_left(&seed, &old),
+				 steps[i].has_left);
+	}
+	mark = translated_mark(&seed); /* loopback now leads to it */
+	assert_true(mark >= 0);
+	assert_false(seed_names_has_left(&seed, &old));
+	sock_close(mark);
 }
