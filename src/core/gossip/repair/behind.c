@@ -88,9 +88,12 @@ void behind_on_have(struct step *s, const struct origin *r, uint8_t slot,
 	uint64_t far = s->g->store.bytes_max / FAR_PARTS;
 	struct wants *w = &s->g->wants;
 	struct want *t = wants_overlapping(w, &r->id, 1, last);
+	struct span held;
 
-	if (distance(s, r, behind_position(r), last) > far)
-		have_say_held(s, slot, r, behind_position(r));
+	/* An answer ends far below `last`, so answers cannot go on forever. */
+	if (ranges_span(&r->held, behind_position(r), &held) &&
+	    distance(s, r, held.last, last) > far)
+		have_say_held(s, slot, r, held.last);
 	for (; t != NULL && distance(s, r, t->first, last) > far; t = t->next)
 		if (t->graft && t->announced != 0 && t->tried == 0 &&
 		    t->rounds == 0 && !t->in_line)

@@ -592,6 +592,21 @@ TEST(a_peer_that_is_sent_nothing_reports_its_position_when_far_behind)
 	fixture_free(f);
 }
 
+/* Two such neighbors would answer each other forever. */
+TEST(a_peer_that_has_caught_up_past_its_parent_reports_no_position)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+	uint64_t last = newest + 1000;
+
+	announce(f, 0, newest + 1, last);
+	stream(f);
+	for (; newest < last; newest += BATCH)
+		hear_batch(f, HEALTHY, 1, newest + 1);
+	announce(f, SLOW, 1, last);
+	assert_null(said_to(f, SLOW, MSG_HAVE, 0));
+	fixture_free(f);
+}
+
 TEST(a_hole_is_requested_at_once_when_the_stream_is_far_ahead)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
@@ -605,6 +620,8 @@ TEST(a_hole_is_requested_at_once_when_the_stream_is_far_ahead)
 	announce(f, HEALTHY, 1, newest);
 	check_only(&said_to(f, HEALTHY, MSG_GET_DATA, 0)->get_data.ranges,
 		   &from, BATCH + 1, 2 * BATCH);
+	announce(f, SLOW, 1, newest); /* that request has its time */
+	assert_null(said_to(f, SLOW, MSG_GET_DATA, 0));
 	fixture_free(f);
 }
 
