@@ -150,6 +150,19 @@ def test_an_upgrade_keeps_the_keys_that_only_look_owned(net, released):
 
 
 @only("0.10.0")
+def test_each_upgrade_of_a_lone_machine_without_a_name_adds_to_its_dropped_writes(net, released):
+    host = single(net, peer__name="")
+    for key in TEA, GIN:
+        host.down()
+        host.up(program=str(released / "bin/peer")).put({key: "3"})
+        host.down()
+        host.up(program=PEER).process.wait_log("1 of them may exist nowhere else")
+    lines = host.journal.with_name("values.dropped").read_text().splitlines()
+    assert [json.loads(line)["key"] for line in lines] == [TEA, GIN]
+    host.wait_status(values_unknown=0)
+
+
+@only("0.10.0")
 def test_signatures_survive_a_downgrade_that_rewrites_their_rows(net, released):
     host = single(net, **WITH_HOOK)
     secrets = entrust(host)

@@ -18,7 +18,7 @@ static bool is_own_write(const struct config *c, const struct record *r)
 
 	if (*name == '\0')
 		return addr_parse(r->writer.at, r->writer.n,
-				  &(struct addr){ 0 }) == ERR_OK;
+				  &(struct addr){ 0 });
 	return r->writer.n == strnlen(name, WRITER_MAX) &&
 	       memcmp(r->writer.at, name, r->writer.n) == 0;
 }

@@ -32,9 +32,8 @@ struct value_disk {
 /* The state of dropped.c. */
 struct dropped {
 	struct state *state;
-	struct buf
-		rows;   /* records that have yet to be deleted from values.db */
-	struct buf own; /* this machine's writes among them, as JSON lines */
+	struct buf rows; /* records to be deleted from values.db */
+	struct buf own;  /* this machine's writes among them, as JSON lines */
 	size_t keys, own_keys;
 	/* Of the file of the doubts: */
 	bool has_file;
