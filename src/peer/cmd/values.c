@@ -287,15 +287,19 @@ static int print_deleted(const struct options *o, size_t n, bool confirms)
  * whole import with its first part. It has fewer secrets than this lists. */
 static void list_owners(const struct record *v, size_t n, struct buf *keys)
 {
+	struct plain_text listed[KEYRING_MAX + 1];
 	size_t count = 0;
 
 	for (size_t i = 0; i < n && count <= KEYRING_MAX; i++) {
 		struct plain_text owner = key_owner(v[i].key);
+		bool skips = owner.n == 0;
 
-		if (owner.n == 0 ||
-		    (count > 0 &&
-		     memmem(keys->data, keys->len, owner.at, owner.n + 1)))
+		for (size_t j = 0; j < count && !skips; j++)
+			skips = listed[j].n == owner.n &&
+				memcmp(listed[j].at, owner.at, owner.n) == 0;
+		if (skips)
 			continue;
+		listed[count] = owner;
 		buf_fmt(keys, "%s%.*s", count++ > 0 ? " " : "", (int)v[i].key.n,
 			v[i].key.at);
 	}

@@ -171,3 +171,12 @@ def test_a_deletion_runs_if_the_row_of_its_key_was_damaged(net):
     other.succeeds("delete", "a")
     host.sql("UPDATE records SET checksum = checksum + 1 WHERE key = 'a'")
     host.up().wait_runs("a 1", "a deleted")
+
+
+def test_many_keys_of_one_owner_do_not_hide_the_next_from_the_first_part(net):
+    host, (first, second) = single(net), sorted((OFFICE, RIVAL), key=lambda owner: owner.name)
+    entrust(host, first.line)
+    values = {f"{first.name}.{second.name}.{i}": "x" * 60000 for i in range(12)}
+    host.fails(1, refusal(f"{second.name}.tea"), "put", "--json",
+               input=as_import({**values, f"{second.name}.tea": "3"}))
+    assert host.status()["values"] == 0
