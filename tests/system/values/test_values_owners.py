@@ -5,6 +5,7 @@ import json
 import os
 import re
 
+import client
 import pytest
 from deadlines import run_into_deadline
 from local_host import KEY
@@ -14,6 +15,7 @@ from value_host import (
     WITH_HOOK,
     ValueHost,
     as_import,
+    cut_off,
     pair,
     record,
     single,
@@ -171,6 +173,44 @@ def test_a_deletion_runs_if_the_row_of_its_key_was_damaged(net):
     other.succeeds("delete", "a")
     host.sql("UPDATE records SET checksum = checksum + 1 WHERE key = 'a'")
     host.up().wait_runs("a 1", "a deleted")
+
+
+def test_a_received_signature_is_stored(net):
+    host, genuine = single(net), record(TEA.encode(), b"3", version=2)
+    value_link(host).send_bytes(values_frame(
+        genuine + OFFICE.seal(genuine), record(TEA.encode(), b"older"), round=1))
+    host.wait_values({TEA: "3"})
+    host.down()
+    assert host.query(f"SELECT record FROM records WHERE key = '{TEA}'") == (
+        genuine + OFFICE.seal(genuine))
+
+
+def test_a_record_that_loses_is_not_verified(net):
+    host = single(net)
+    entrust(host)
+    host.put({TEA: "3"})
+    value_link(host).send_bytes(values_frame(record(TEA.encode()), record(b"last", b"1"), round=1))
+    host.wait_values({TEA: "3", "last": "1"})
+    assert host.status()["rejected"]["unsigned"] == 0
+
+
+def test_doubts_are_saved_as_they_come_and_go(net):
+    def refuse(number, key, *saved):
+        link.send_bytes(values_frame(record(key.encode()), number=number, round=1))
+        wait_until(lambda: path.exists() and path.read_text().split() == list(saved))
+    host, _ = cut_off(net)
+    path, link = host.journal.with_name("values.unknown"), value_link(host)
+    refuse(1, TEA, TEA)
+    refuse(2, GIN, TEA, GIN)
+    entrust(host)
+    host.put({TEA: "3"})
+    assert host.succeeds("get", TEA).stderr == b""
+    link.send_bytes(client.frame({"type": "Sums", "round": 1, "complete": True, "seals": True}))
+    wait_until(lambda: not path.exists())
+    link.close()
+    host.wait_status(neighbors=0)
+    link = value_link(host)
+    refuse(1, JAM, JAM)
 
 
 def test_many_keys_of_one_owner_do_not_hide_the_next_from_the_first_part(net):
