@@ -4,7 +4,7 @@
 # usage: scripts/lint.sh [--all | --self-test]
 #   C        clang-tidy with the checks in .clang-tidy
 #   shell    shellcheck
-#   Python   flake8; mypy --strict, too, outside of tests/
+#   Python   flake8; outside of tests/ also mypy --strict, for the oldest supported Python
 #   Markdown   mypy --strict on the Python blocks; those of a page form one program
 #   JavaScript   eslint with the rules in .eslintrc.json
 #   --all         clang-tidy also checks the files that have not changed, and its
@@ -25,6 +25,7 @@ set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
+OLDEST_PYTHON=3.9       # that the packages allow; mypy rejects newer syntax and calls
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there
 # The analyzer's budget for a function. Its time is nearly proportional to it.
 NODES=75000 FULL_NODES=225000 SHALLOW_NODES=10000
@@ -195,12 +196,12 @@ check_examples() {
 	local program
 	program=$(awk '/^```/ { code = 0 } { print code ? $0 : "" } /^```python$/ { code = 1 }' "$1")
 	MYPYPATH=src/library $PYTHON -m mypy --strict --no-error-summary --follow-imports=silent \
-		--cache-dir=/dev/null -c "$program" | sed "s|^<string>|$1|"
+		--python-version $OLDEST_PYTHON --cache-dir=/dev/null -c "$program" | sed "s|^<string>|$1|"
 }
 
 start_mypy() {
 	[ $# = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
-		--follow-imports=skip --cache-dir=/dev/null "$@"
+		--python-version $OLDEST_PYTHON --follow-imports=skip --cache-dir=/dev/null "$@"
 }
 
 # start_clang_tidy [FLAG...]: checks the files that stdin lists.
@@ -368,6 +369,8 @@ test_findings() {
 	plant named "$shell" SC2086
 	plant tests/new.py "$python" F401
 	plant new.py "$python" no-untyped-def
+	plant union.py 'a: int | None = None\n' 'requires Python 3.10'
+	plant call.py 'a = (1).bit_count()\n' attr-defined
 	! command -v eslint >/dev/null || plant new.js "$javascript" no-unused-vars
 	# shellcheck disable=SC2016 # a Markdown fence
 	plant new.md 'Text.\n```python\nn: int = ""\n```\nMore text.\n' '3: .*assignment'

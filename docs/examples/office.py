@@ -9,11 +9,15 @@ It runs on the machine "office", with `price` and `sales` in [queries]; see offi
 import json
 import sqlite3
 import sys
+import threading
+from collections.abc import Callable
 from pathlib import Path
 
 import seedpeer
 
+# Each name becomes part of a key, so it may have ASCII letters, digits and - _ : / @ + = .
 PRICES = {"tea": "250", "cake": "400"}  # in cents
+READER_SECONDS = 5  # sales wait this long for a reader of office.db; then the till retries
 TABLES = """
 CREATE TABLE IF NOT EXISTS sales (uid PRIMARY KEY, shop, id, item, cents);
 CREATE TABLE IF NOT EXISTS invalid (uid PRIMARY KEY, shop, id, sale);
@@ -28,7 +32,7 @@ def store(db: sqlite3.Connection, data: bytes) -> str:
     shop, after = offer["shop"], offer["after"]
     if after and not db.execute("SELECT 1 FROM received WHERE uid = ?", [after]).fetchone():
         return json.dumps({"stored": False})
-    with db:  # this commits before the till gets its answer
+    try:
         for number, uid, item, cents in offer["sales"]:
             if isinstance(item, str) and isinstance(cents, int):
                 db.execute("INSERT OR IGNORE INTO sales VALUES (?, ?, ?, ?, ?)",
@@ -38,29 +42,38 @@ def store(db: sqlite3.Connection, data: bytes) -> str:
                            [uid, shop, number, json.dumps([item, cents])])
                 print(f"sale {number!r} of {shop!r} is invalid", file=sys.stderr)
                 invalid.append(number)
+        db.commit()  # before the till gets its answer
+    finally:
+        db.rollback()  # after a failed commit, `with db` keeps the lock in Python before 3.9.7
     return json.dumps({"stored": True, "invalid": invalid})
 
 
-def answer(db: sqlite3.Connection, query: seedpeer.Query) -> None:
-    try:
-        query.reply(store(db, query.data) if query.name == "sales" else PRICES[query.data.decode()])
-    except (ValueError, TypeError, KeyError, OverflowError, RecursionError, sqlite3.Error) as error:
-        print(f"{query.name}: {error!r:.200}", file=sys.stderr)
-        query.reply(type(error).__name__, ok=False)
+def answer(peer: seedpeer.Peer, handle: Callable[[bytes], str]) -> None:
+    for query in peer:
+        if not isinstance(query, seedpeer.Query):
+            continue
+        try:
+            query.reply(handle(query.data))
+        except (ValueError, TypeError, KeyError, OverflowError, RecursionError,
+                sqlite3.Error) as error:
+            print(f"{query.name}: {error!r:.200}", file=sys.stderr)
+            query.reply(type(error).__name__, ok=False)
 
 
 def main(directory: Path) -> None:
-    db = sqlite3.connect(directory / "office.db")
+    # Not in WAL mode, because `cp office.db` would then miss sales.
+    db = sqlite3.connect(directory / "office.db", timeout=READER_SECONDS)
     db.execute("PRAGMA synchronous = EXTRA")  # by default, a power loss can undo a commit
     db.executescript(TABLES)
-    with seedpeer.Peer({"receive": False}) as peer:
+    # Prices have their own peer and thread, so that they never wait for the database.
+    with seedpeer.Peer({"receive": False}) as prices, seedpeer.Peer({"receive": False}) as sales:
         for item, cents in PRICES.items():
-            peer.put(f"price.{item}", cents)  # every machine keeps a copy
-        peer.serve("price")
-        peer.serve("sales")
-        for event in peer:
-            if isinstance(event, seedpeer.Query):
-                answer(db, event)
+            prices.put(f"price.{item}", cents)  # every machine keeps a copy
+        sales.serve("sales")
+        prices.serve("price")
+        threading.Thread(target=answer, daemon=True,
+                         args=(prices, lambda item: PRICES[item.decode()])).start()
+        answer(sales, lambda offer: store(db, offer))
 
 
 if __name__ == "__main__":

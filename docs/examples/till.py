@@ -8,18 +8,24 @@ answer counts as delivery. It needs `queries = group` in [control], unless it ru
 the daemon's user.
 """
 
+from __future__ import annotations
+
 import json
+import random
 import re
 import sqlite3
 import sys
 import threading
+import time
 import uuid
 from pathlib import Path
-from typing import TextIO
+from typing import Any, TextIO
 
 import seedpeer
 
-BATCH_BYTES = 60_000  # of the sales in one query, which has at most 64 KiB
+PRICE_SECONDS = 2  # a first call to an office behind NAT takes six round trips
+MIN_BYTES, MAX_BYTES = 4_000, 60_000  # of the sales in one query, which has at most 64 KiB
+BATCH_SECONDS = 2  # batches grow while they take less, and otherwise shrink
 CHECK_SECONDS = 600  # without a sale, it asks this often whether the office still has them all
 RETRY_SECONDS = 60  # at most, after a failure
 # A restored till reuses ids, so the office tells sales apart by their random uid.
@@ -28,12 +34,58 @@ Sale = tuple[int, str, object, object]
 last_prices: dict[str, bytes] = {}  # for sales while the daemon is stopped
 
 
+class Ledger:
+    """The sales in till.db. While another program reads that file, SQLite cannot commit to it,
+    so new sales wait in a second one. With WAL mode instead, `cp till.db` would miss sales."""
+
+    def __init__(self, directory: Path) -> None:
+        self.lock = threading.Lock()
+        self.db = sqlite3.connect(directory / "till.db", timeout=60, check_same_thread=False)
+        self.db.text_factory = lambda text: text.decode(errors="replace")
+        self.db.execute("ATTACH ? AS spare", [str(directory / "till.db-waiting")])
+        self.db.executescript(f"""
+            PRAGMA main.synchronous = EXTRA;  -- by default, a power loss can undo a commit
+            PRAGMA spare.synchronous = EXTRA;
+            CREATE TABLE IF NOT EXISTS {SALES};
+            CREATE TABLE IF NOT EXISTS spare.waiting (uid, item, cents);""")
+        self.has_waiting = bool(self.read("SELECT 1 FROM waiting LIMIT 1"))
+        self.db.execute("PRAGMA busy_timeout = 250")  # how long a reader may delay a sale, in ms
+
+    def read(self, statement: str, *values: object) -> list[Any]:
+        with self.lock:
+            return self.db.execute(statement, values).fetchall()
+
+    def store(self, *sales: tuple[str, str, int]) -> bool:
+        """Commits the waiting sales and these to till.db. If it cannot, these wait too."""
+        with self.lock:
+            try:
+                if self.has_waiting:  # one transaction covers both files
+                    self.db.execute("INSERT INTO sales (uid, item, cents)"
+                                    " SELECT * FROM waiting ORDER BY rowid")
+                    self.db.execute("DELETE FROM waiting")
+                self.db.executemany("INSERT INTO sales (uid, item, cents) VALUES (?, ?, ?)", sales)
+                self.db.commit()
+                if self.has_waiting:
+                    say("till.db has all sales again", sys.stderr)
+                self.has_waiting = False
+            except sqlite3.OperationalError as error:
+                self.db.rollback()
+                for sale in sales:
+                    self.db.execute("INSERT INTO waiting VALUES (?, ?, ?)", sale)
+                    self.db.commit()
+                    self.has_waiting = True
+                    say(f"not yet in till.db, but in till.db-waiting: {error}", sys.stderr)
+            return not self.has_waiting
+
+
 def encode(data: object) -> str:
     return json.dumps(data, separators=(",", ":"), default=lambda _: None)
 
 
 def say(line: str, file: TextIO = sys.stdout) -> None:
-    print(f"{line}\n", end="", file=file, flush=True)  # one write, because two threads print
+    line = line if line.isprintable() else ascii(line)  # a scanner can send control characters
+    file.buffer.write(f"{line}\n".encode())  # one write, because several threads print
+    file.buffer.flush()
 
 
 def ask(peer: seedpeer.Peer, name: str, data: str, timeout: float) -> bytes:
@@ -50,7 +102,7 @@ def ask(peer: seedpeer.Peer, name: str, data: str, timeout: float) -> bytes:
 def price_of(peer: seedpeer.Peer, item: str) -> bytes | None:
     """Asks the office. Without an answer, it uses the daemon's copy of the price list."""
     try:
-        return ask(peer, "price", item, timeout=1)
+        return ask(peer, "price", item, timeout=PRICE_SECONDS)
     except OSError as error:
         say(f"using the price list: {error}", sys.stderr)
     try:
@@ -60,28 +112,42 @@ def price_of(peer: seedpeer.Peer, item: str) -> bytes | None:
         return last_prices.get(item)
 
 
-def next_batch(db: sqlite3.Connection, done: int) -> list[Sale]:
-    """Returns as many sales after `done` as fit into a query."""
-    batch, size = [], 0
-    for sale in db.execute("SELECT * FROM sales WHERE id > ? ORDER BY id LIMIT 1000", [done]):
-        if len(encode(sale)) > BATCH_BYTES:
+def sell(peer: seedpeer.Peer, ledger: Ledger, item: str) -> bool:
+    price = price_of(peer, item) if item and "\0" not in item else None
+    if price is None or not re.fullmatch(b"-?[0-9]{1,15}", price.strip()):
+        last_prices.pop(item, None)
+        say(f"{item} has no price")
+        return False
+    last_prices[item] = price
+    ledger.store((uuid.uuid4().hex, item, int(price)))
+    say(f"sold {item} for {int(price)} cents")
+    return True
+
+
+def next_batch(ledger: Ledger, done: int, limit: int) -> list[Sale]:
+    """Returns the sales after `done` that fit into `limit` bytes, or one that is larger."""
+    batch: list[Sale] = []
+    size = 0
+    for sale in ledger.read("SELECT * FROM sales WHERE id > ? ORDER BY id LIMIT 1000", done):
+        if len(encode(sale)) > MAX_BYTES:
             sale = (*sale[:2], None, None)  # the office will call it invalid
         size += len(encode(sale))
-        if size > BATCH_BYTES:
+        if batch and size > limit:
             break
         batch.append(sale)
     return batch
 
 
-def deliver(peer: seedpeer.Peer, db: sqlite3.Connection, shop: str, done: int) -> int:
+def deliver(peer: seedpeer.Peer, ledger: Ledger, shop: str, done: int, limit: int) -> int:
     """Offers the sales after `done`, and returns the id up to which the office has all.
     The office takes them only if it has sale `done`. If not, the till goes back until it does."""
-    step, batch = 1, next_batch(db, done)
+    step, batch = 1, next_batch(ledger, done, limit)
     while True:
-        after, = db.execute("SELECT (SELECT uid FROM sales WHERE id <= ? ORDER BY id DESC)",
-                            [done]).fetchone()
+        (after,), = ledger.read(
+            "SELECT (SELECT uid FROM sales WHERE id <= ? ORDER BY id DESC)", done)
         offer = encode({"shop": shop, "after": after, "sales": batch})
-        answer = json.loads(ask(peer, "sales", offer, timeout=30))
+        timeout = 30 + len(offer) / 1000  # enough for the largest sale at 8 kbit/s
+        answer = json.loads(ask(peer, "sales", offer, timeout))
         if answer["stored"]:
             break
         done, step, batch = max(done - step, 0), 2 * step, []
@@ -90,21 +156,24 @@ def deliver(peer: seedpeer.Peer, db: sqlite3.Connection, shop: str, done: int) -
     return done
 
 
-def courier(peer: seedpeer.Peer, path: Path, shop: str, sold: threading.Event,
+def courier(peer: seedpeer.Peer, ledger: Ledger, shop: str, sold: threading.Event,
             closing: threading.Event) -> None:
     """Delivers after each sale, and once more when the till closes."""
-    db, retry = sqlite3.connect(path), 1
-    db.text_factory = lambda text: text.decode(errors="replace")
+    retry = 1
     done = newest = sys.maxsize
     while True:
         sold.clear()
         is_last = closing.is_set()
         try:
-            newest, = db.execute("SELECT ifnull(max(id), 0) FROM sales").fetchone()
-            done = min(done, newest)
-            done = deliver(peer, db, shop, done)
-            while done < newest:
-                done = deliver(peer, db, shop, done)
+            (newest,), = ledger.read("SELECT ifnull(max(id), 0) FROM sales")
+            done, limit = min(done, newest), MIN_BYTES
+            while True:
+                began = time.monotonic()
+                done = deliver(peer, ledger, shop, done, limit)
+                if done >= newest:
+                    break
+                is_fast = time.monotonic() - began < BATCH_SECONDS
+                limit = min(2 * limit, MAX_BYTES) if is_fast else max(limit // 2, MIN_BYTES)
             pause, retry = CHECK_SECONDS, 1
         except (OSError, ValueError, KeyError, TypeError, sqlite3.Error) as error:
             say(f"no delivery: {error}", sys.stderr)
@@ -113,30 +182,30 @@ def courier(peer: seedpeer.Peer, path: Path, shop: str, sold: threading.Event,
             pause, retry = retry, min(2 * retry, RETRY_SECONDS)
         if is_last:
             return
-        sold.wait(pause)
+        sold.wait(random.uniform(pause / 2, pause))  # so that the tills do not return together
+
+
+def clerk(ledger: Ledger, sold: threading.Event) -> None:
+    """Moves the waiting sales to till.db once its readers have left."""
+    while True:
+        if ledger.has_waiting and ledger.store():
+            sold.set()
+        time.sleep(1)
 
 
 def main(shop: str, directory: Path) -> None:
-    db = sqlite3.connect(directory / "till.db")
-    db.execute("PRAGMA synchronous = EXTRA")  # by default, a power loss can undo a commit
-    db.execute(f"CREATE TABLE IF NOT EXISTS {SALES}")
+    ledger = Ledger(directory)
     sold, closing = threading.Event(), threading.Event()
     with seedpeer.Peer({"receive": False}) as peer:
         thread = threading.Thread(target=courier, daemon=True,
-                                  args=(peer, directory / "till.db", shop, sold, closing))
+                                  args=(peer, ledger, shop, sold, closing))
         thread.start()
-        for item in map(str.strip, sys.stdin):
-            price = price_of(peer, item) if re.fullmatch("[a-z0-9]{1,40}", item) else None
-            if price is None or not re.fullmatch(b"-?[0-9]{1,15}", price.strip()):
-                last_prices.pop(item, None)
-                say(f"{item} has no price")
-                continue
-            last_prices[item] = price
-            with db:
-                db.execute("INSERT INTO sales (uid, item, cents) VALUES (?, ?, ?)",
-                           [uuid.uuid4().hex, item, int(price)])
-            say(f"sold {item} for {int(price)} cents")
-            sold.set()
+        threading.Thread(target=clerk, daemon=True, args=(ledger, sold)).start()
+        for line in sys.stdin.buffer:
+            if sell(peer, ledger, line.decode(errors="replace").strip()):
+                sold.set()
+        while ledger.has_waiting:  # a closed till leaves all its sales in till.db
+            time.sleep(0.1)
         closing.set()
         sold.set()
         thread.join()

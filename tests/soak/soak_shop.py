@@ -9,6 +9,8 @@ import random
 import shutil
 import signal
 import statistics
+import subprocess
+import sys
 import time
 
 import chain
@@ -17,6 +19,10 @@ from net import wait_until
 from routers import shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
+REPORT = """import sqlite3, sys, time
+db = sqlite3.connect(sys.argv[1], timeout=30)
+db.executescript("BEGIN; SELECT count(*) FROM sales")
+time.sleep(float(sys.argv[2]))"""
 
 
 class Chain:
@@ -25,6 +31,7 @@ class Chain:
     def __init__(self, network, servers, hosts):
         self.network, self.head, self.hosts = network, servers[0], hosts
         self.office_db, self.programs = self.head.directory / "office.db", {}
+        self.tills = []  # also those that have ended
         self.head.down()
         self.head.configure({**chain.OFFICE, "peer.name": "office"})
         for host in self.head, *hosts:
@@ -36,6 +43,8 @@ class Chain:
     def start(self, host):
         words = ["office"] if host is self.head else ["till", host.name]
         self.programs[host] = chain.start(host, *words, ".", expect=None)
+        if host is not self.head:
+            self.tills.append(self.programs[host])
 
     def sell(self, host, item="tea"):
         with contextlib.suppress(BrokenPipeError):
@@ -57,6 +66,7 @@ class Faults:
 
     def __init__(self, shops_, chance):
         self.chain, self.chance, self.owed, self.destroyed = shops_, chance, set(), set()
+        self.readers = []
 
     def any_host(self):
         return self.chance.choice([self.chain.head, *self.chain.hosts])
@@ -81,6 +91,27 @@ class Faults:
     def heal(self):
         self.chain.network.heal()
 
+    def read(self, path):
+        """For longer than SQLite waits by default."""
+        seconds = str(self.chance.uniform(6, 20))
+        self.readers.append(subprocess.Popen([sys.executable, "-c", REPORT, path, seconds]))
+
+    def read_till(self):
+        self.read(database(self.chance.choice(self.chain.hosts)))
+
+    def read_office(self):
+        self.read(self.chain.office_db)
+
+    def await_readers(self):
+        for reader in self.readers:
+            reader.wait()
+
+    def throttle(self):
+        """One shop's line drops to 16 kbit/s for good, with more sales than fit into a query."""
+        host = self.chain.hosts[0]
+        self.chain.network.limit_line(host.number, "16kbit", "16kbit")
+        chain.add_sales(database(host), [("bun", 1)] * 1000 + [("bun" * 19_000, 1)])
+
     def back_up_till(self):
         host = self.chance.choice(self.chain.hosts)
         chain.back_up(database(host), host.directory / "backup.db")
@@ -89,6 +120,7 @@ class Faults:
         chain.back_up(self.chain.office_db, self.chain.head.directory / "backup.db")
 
     def restore(self, host, path, backup):
+        self.await_readers()
         self.chain.programs[host].kill()
         chain.back_up(host.directory / backup, path)
 
@@ -99,7 +131,8 @@ class Faults:
         """An office's backup must be newer than this, or nothing could have these sales. For
         the same reason, the till first sends again what a restored office has lost."""
         self.heal()
-        host = self.chance.choice(self.chain.hosts)
+        self.await_readers()
+        host = self.chance.choice(self.chain.hosts[1:])  # the first keeps its backlog
         self.deliver(host)
         for _ in range(3):
             self.chain.sell(host)
@@ -121,12 +154,14 @@ class Faults:
     def deliver(self, host):
         def is_delivered():
             self.restart_programs()
-            self.chain.sell(host)
+            if time.monotonic() > nudged[-1] + 5:  # a sale ends the pause before a retry
+                self.chain.sell(host)
+                nudged.append(time.monotonic())
             time.sleep(0.3)
             return stored <= set(chain.sales(self.chain.office_db))
-        stored = set(chain.sales(database(host)))
+        stored, nudged = set(chain.sales(database(host))), [-5]
         self.owed |= stored
-        wait_until(is_delivered, 120, f"the office has the sales of {host.name}")
+        wait_until(is_delivered, 400, f"the office has the sales of {host.name}")
 
 
 def test_each_sale_arrives_once_under_faults(net, figures):
@@ -137,23 +172,34 @@ def test_each_sale_arrives_once_under_faults(net, figures):
         faults = Faults(shops_, random.Random(seed))
         for host in shops_.hosts:
             shops_.start(host)
+        for host in shops_.hosts:
+            shops_.programs[host].prompt("tea", "^sold ", 60)
+        plan = [faults.read_office, faults.read_till, faults.throttle]  # even in a short run
         while time.monotonic() < end:
             for _ in range(10):
                 shops_.sell(faults.chance.choice(shops_.hosts))
                 time.sleep(0.2)
-            faults.chance.choice([
+            fault = plan.pop() if plan else faults.chance.choice([
                 faults.kill_program, faults.kill_daemon, faults.delete_journal, faults.cut,
                 faults.heal, faults.back_up_till, faults.back_up_office, faults.restore_office,
-                faults.destroy_till])()
+                faults.destroy_till, faults.read_till, faults.read_office])
+            fault()
             faults.restart_programs()
             count += 1
         faults.heal()
+        faults.await_readers()
         for host in shops_.hosts:
+            shops_.programs[host].prompt("cake", "^sold cake", 300)  # after all that was scanned
             faults.deliver(host)
+        sold = sum(till.out().count(b"sold ") for till in shops_.tills)
+        waited = sum(till.err().count("not yet in till.db") for till in shops_.tills)
+        assert all(till.killed or till.running() for till in shops_.tills)
         recorded = chain.sales(shops_.office_db)
         existed = faults.destroyed.union(*(chain.sales(database(host)) for host in shops_.hosts))
     figures(f"SEED={seed}: {count} faults; {len(faults.owed)} sales owed, {len(recorded)} recorded;"
-            f" {len(faults.destroyed - set(recorded))} undelivered ones on destroyed disks")
+            f" {len(faults.destroyed - set(recorded))} undelivered ones on destroyed disks;"
+            f" {len(faults.readers)} readers, for which {waited} sales waited")
+    assert sum(item in ("tea", "cake") for _, item, _ in existed) >= sold
     assert faults.owed <= set(recorded) <= existed and len(set(recorded)) == len(recorded)
 
 

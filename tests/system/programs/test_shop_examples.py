@@ -1,46 +1,13 @@
 """docs/examples/till.py and office.py, each on a machine with a daemon."""
 
-import sys
-from subprocess import PIPE
+import shutil
 
 import chain
 import pytest
-from build_helpers import ROOT
-from machine_helpers import gather, machine
-from net import BIN, wait_until
+from chain import Shop
+from net import wait_until
 
 pytestmark = pytest.mark.usefixtures("seedpeer")
-
-
-class Shop:
-    def __init__(self, net):
-        self.seed, = net.start_seeds(1)
-        self.head, self.host = machine(net, "office"), machine(net, "shop")
-        self.head.configure(chain.OFFICE)
-        gather(net, self.head, self.host)
-        self.office_db = self.head.directory / "office.db"
-        self.till_db = self.host.directory / "till.db"
-        self.start_office()
-        wait_until(lambda: self.host.run("--get", "price.cake").stdout == b"400")
-        self.start_till()
-
-    def start_office(self):
-        self.office = chain.start(self.head, "office", ".", expect=None)
-        ask = "query", "price", "tea", "--machine=office"
-        wait_until(lambda: b"ok  250" in self.host.run(*ask).stdout, 30, "the office answers")
-
-    def start_till(self, directory="."):
-        self.till = chain.start(self.host, "till", "shop-1", directory, expect=None)
-        return self.till
-
-    def sell(self, item="tea"):
-        return self.till.prompt(item, rf"^sold {item} for (\d+) cents\n", 30)[1]
-
-    def wait_delivered(self, *more):
-        """Waits until the office has the sales of the till, and these, but no others."""
-        expected = sorted({*chain.sales(self.till_db), *more})
-        wait_until(lambda: chain.sales(self.office_db) == expected, 60, "the office has them")
-        return expected
 
 
 @pytest.fixture
@@ -154,14 +121,73 @@ def test_it_delivers_before_it_closes(shop):
 
 def test_an_idle_till_notices_a_restored_office(shop):
     shop.till.kill()
-    hurried = "import pathlib, till; till.CHECK_SECONDS = 0.2; till.main('s', pathlib.Path())"
-    shop.till = shop.host.start([sys.executable, "-Bc", hurried], "till", stdin=PIPE, expect=None,
-                                env={"PYTHONPATH": f"{BIN}/lib:{ROOT}/docs/examples"})
+    shop.till = chain.start_changed(shop.host, "till", "till.CHECK_SECONDS = 0.2", "'s', ")
     shop.sell()
     shop.wait_delivered()
     for _ in range(3):  # the sale itself may cause one more check
         chain.sql(shop.office_db, "DELETE FROM sales")
         shop.wait_delivered()
+
+
+def test_it_sells_while_its_database_is_read_and_a_plain_copy_is_whole(shop, tmp_path):
+    def copied():
+        return [item for item, in chain.sql(shutil.copy(shop.till_db, tmp_path / "copy.db"),
+                                            "SELECT item FROM sales ORDER BY id")]
+    shop.sell()
+    assert copied() == ["tea"]
+    with chain.reading(shop.till_db):
+        shop.sell("cake")
+        assert "not yet in till.db" in shop.till.err()
+        shop.till.kill()
+        shop.start_till()
+        shop.sell()
+    wait_until(lambda: "till.db has all sales again" in shop.till.err())
+    assert copied() == ["tea", "cake", "tea"]
+    shop.wait_delivered()
+
+    with chain.reading(shop.till_db):
+        shop.sell("cake")
+        shop.till.popen.stdin.close()
+    assert shop.till.wait(60) == 0
+    assert copied() == ["tea", "cake", "tea", "cake"]
+    assert chain.sales(shop.office_db) == chain.sales(shop.till_db)
+
+
+def test_the_office_tells_prices_while_a_sale_waits_for_a_reader(shop, tmp_path):
+    shop.start_office("office.READER_SECONDS = 600")
+    with chain.reading(shop.office_db):
+        shop.sell()
+        wait_until((shop.head.directory / "office.db-journal").exists, 60, "it tries to commit")
+        shop.wait_for_the_office()
+    sales = shop.wait_delivered()
+    assert chain.sales(shutil.copy(shop.office_db, tmp_path / "copy.db")) == sales
+
+
+def test_a_sale_that_the_office_could_not_commit_is_repeated(shop):
+    shop.start_office("office.READER_SECONDS = 0")
+    with chain.reading(shop.office_db):
+        shop.sell()
+        wait_until(lambda: "database is locked" in shop.office.err(), 60)
+        assert "sale 1 is at the office" not in chain.said(shop.till)
+    assert len(shop.wait_delivered()) == 1
+
+
+def test_it_sells_what_the_office_has_a_price_for(shop):
+    names = ["Latte", "green-tea", "SKU_12", "a.b:c/d@e+f=g", "x" * 249]
+    shop.start_office(f"office.PRICES.update(dict.fromkeys({names}, '7'))")
+    wait_until(lambda: shop.host.run("get", f"price.{names[-1]}").stdout == b"7")
+    assert {shop.sell(name) for name in names} == {"7"}
+    shop.wait_delivered()
+    shop.office.kill()
+    assert {shop.sell(name) for name in names} == {"7"}
+
+    shop.till.popen.stdin.write(b"\n>\n*\na\0b\n\xff\n\x1b[2J\n" + b"x" * 70_000 + b"\n")
+    shop.sell()
+    assert shop.till.out().count(b" has no price") == 7 and b"\x1b" not in shop.till.out()
+
+    shop.head.reload(queries__price="echo 9")  # another office may accept names that are no keys
+    name = "caf\N{LATIN SMALL LETTER E WITH ACUTE} au lait"
+    wait_until(lambda: shop.till.prompt(name, f"{name} (for 9|has no)", 30)[1] == "for 9", 60)
 
 
 @pytest.mark.slow

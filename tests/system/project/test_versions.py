@@ -59,3 +59,10 @@ def test_the_manual_upgrades_to_the_highest_version(tmp_path):
     fakes = 'apt() { echo "$@"; }; dpkg() { echo amd64; }'
     words = output("sh", "-c", f"{fakes}; {command}", cwd=tmp_path).split()
     assert words[-1] == f"./seedpeer_{CURRENT}_amd64.deb"
+
+
+def test_the_linter_checks_for_the_oldest_python_that_the_packages_allow():
+    oldest = re.search(r"^OLDEST_PYTHON=(\S+)", (ROOT / "scripts/lint.sh").read_text(), re.M)[1]
+    assert f"Requires-Python: >={oldest}\n" in (ROOT / "packaging/python_backend.py").read_text()
+    assert f"python3:any (>= {oldest})" in (
+        ROOT / "packaging/debian/python3-seedpeer.control").read_text()
