@@ -3,20 +3,11 @@
 # router, and alpha is the seed. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
-# install_example HOST NAME: does what the head of its unit says, and starts it.
-install_example() {
-	cp "${package%/*}"/{libseedpeer0,python3-seedpeer}_"$(dpkg-deb -f "$package" Version)"_*.deb \
-		"$WORK/$1/root"
-	on "$1" "apt-get -qq install ./libseedpeer0_*.deb ./python3-seedpeer_*.deb
-		useradd --system $2
-		cp /usr/share/seedpeer/shop/$2.service /etc/systemd/system
-		sed -n 's/^# install/install/p' /etc/systemd/system/$2.service | sh -e
-		sed -n 's/^#   //p' /etc/systemd/system/$2.service >>/etc/seedpeer/config.ini
-		systemctl reload seedpeer-peer@any
-		systemctl --quiet enable --now $2"
-}
+services() { documented library 'Running them as services' "$1"; }
 
-set_up_programs() {
+# set_up_machines: up to where the page begins.
+set_up_machines() {
+	local host
 	# shellcheck disable=SC2034 # containers.sh reads it
 	ADDRESSES[office]=192.0.2.5
 	new_machines alpha office
@@ -27,8 +18,19 @@ set_up_programs() {
 	boot shop17
 	install_package shop17 "$package"
 	on alpha "$(guide 2 | sed -n s/beta/shop17/p | grep -w join)"
-	install_example office office
-	install_example shop17 till
+	for host in office shop17; do
+		cp "${package%/*}"/{libseedpeer0,python3-seedpeer}_"$(dpkg-deb -f "$package" Version)"_*.deb \
+			"$WORK/$host/root"
+	done
+}
+
+# follow_the_page: the first sale must print what the page shows.
+follow_the_page() {
+	on office "$(services 1)"
+	on shop17 "$(services 2)"
+	on shop17 "$(services 3)" | tee "$WORK/said"
+	diff <(section library 'Running them as services' | sed -n 's/^    \([^# ]\)/\1/p') \
+		<(grep -E '^(sold|sale) ' "$WORK/said")
 }
 
 # sell PATTERN: sells tea. The till's output for that sale has a matching line.
@@ -97,6 +99,21 @@ sell_offline() {
 	grep -q '^sold tea for 250' "$WORK/said"
 }
 
+# read_the_databases: a user who may not write them reads each for 8 s.
+read_the_databases() {
+	local name host
+	for name in till office; do
+		host=${name/till/shop17}
+		on "$host" "systemd-run --quiet --unit report --uid nobody python3 -c 'import sqlite3, time
+rows = sqlite3.connect(\"/var/lib/shop/$name/$name.db\").execute(\"SELECT * FROM sales\")
+time.sleep(8)'; sleep 1"
+		sell '^sold tea for 250'
+		back_to_normal "a report on $host"
+		on "$host" "! systemctl is-failed report"
+		on "$host" "systemctl show -P NRestarts $name | grep -x 0"
+	done
+}
+
 lose_the_uplink() {
 	uplink 0
 	timed 'a sale without the uplink' sell_offline
@@ -110,8 +127,10 @@ lose_the_uplink() {
 }
 
 programs() {
-	set_up_programs
+	set_up_machines
+	follow_the_page
 	back_to_normal 'the setup'
+	read_the_databases
 	restart_daemons
 	restart_programs
 	lose_the_uplink
