@@ -17,7 +17,7 @@
 #   exclusion   a kill and a power loss at each step; 100 machines; slow lines; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
 #   lines       routers that answer while their line is down; a NAT that forgets
-#   distance    the README's commands from a shop at 80, 300 and 650 ms (ROUNDS=10)
+#   distance    the README's commands from a shop at 80, 300 and 650 ms, also by proxy (ROUNDS=10)
 #   years       a network that is five years old, compared with a new one
 #   memory      a daemon with a full store and full values, under a limit; needs root
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes

@@ -1,8 +1,9 @@
 """The commands of the README, from a shop that is 80, 300 or 650 ms from three healthy servers.
 
-The line loses 1 % of the packets in each direction. Every command has its default --wait, and must
-succeed with the right output and without a warning. In every second round, the commands that a
-daemon can run for its clients have no access to the key, like those of an ordinary user.
+The line loses 1 % of the packets in each direction, or a TCP proxy hides its delay. Every command
+has its default --wait, and must succeed with the right output and without a warning. In every
+second round, the commands that a daemon can run for its clients have no access to the key, like
+those of an ordinary user.
 
 Run by `scripts/soak.sh distance`. ROUNDS=2 makes it shorter.
 """
@@ -38,9 +39,12 @@ class Site:
         self.round, self.faults, self.seconds = 0, [], collections.defaultdict(list)
         self.shop.put_behind_router()
 
-    def start(self, round_trip_ms):
+    def start(self, round_trip_ms, line):
         """The shop's daemon starts on the long line, so it has never seen a short one."""
-        self.shop.set_distance(round_trip_ms, loss_percent=1)
+        if line == "tcp_proxy":
+            self.shop.hosts.add_proxy(self.shop.number, round_trip_ms)
+        else:
+            self.shop.set_distance(round_trip_ms, loss_percent=1)
         for machine in self.machines:
             machine.up()
         bad_days_fleet.wait_linked(self.machines)
@@ -149,15 +153,16 @@ def run_and_check(site):
 @pytest.mark.parametrize("commands", [messages_and_values, files, members, doctor, trace, push,
                                       run_and_check])
 @pytest.mark.parametrize("round_trip_ms", [80, 300, 650])
-def test_no_false_status_or_warning(net, report, round_trip_ms, commands):
+@pytest.mark.parametrize("line", ["lossy", "tcp_proxy"])
+def test_no_false_status_or_warning(net, report, line, round_trip_ms, commands):
     with bad_days_fleet.network(net, NAMES) as network:
         site = Site(net, network)
-        site.start(round_trip_ms)
+        site.start(round_trip_ms, line)
         if commands in (push, run_and_check):
             start_agents(site)
         for site.round in range(1, ROUNDS + 1):
             commands(site)
-        report(f"{round_trip_ms} ms, median and longest seconds: " + "; ".join(
+        report(f"{line}, {round_trip_ms} ms, median and longest seconds: " + "; ".join(
             f"{name} {statistics.median(times):.1f}, {max(times):.1f}"
             for name, times in site.seconds.items()))
         if site.faults:

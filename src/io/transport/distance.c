@@ -9,12 +9,15 @@
 #define NEAR_MS 10     /* the fixed limits allow for shorter round trips */
 #define LONGEST_MS 2000 /* more is a queue, not a distance */
 #define LOST_SYN_MS 1000
+#define REPLIES 4 /* that count for each seed; a request has two */
 
 /* One entry for each seed, because a daemon may talk only to a near one for
  * hours. Entries are taken in order, and never freed. */
-static struct {
+static struct entry {
 	_Atomic uint64_t key;
 	_Atomic int64_t rtt_ms;
+	_Atomic int replies[REPLIES]; /* milliseconds plus 1; 0: none */
+	_Atomic unsigned next;
 } seeds[CONFIG_SEEDS_MAX];
 static _Atomic int64_t reported_ms;
 
@@ -23,8 +26,9 @@ void distance_note(int64_t rtt_ms)
 	reported_ms = rtt_ms;
 }
 
-void distance_note_seed(const struct config_seed *seed, int64_t rtt_ms)
+static struct entry *entry_of(const struct config_seed *seed)
 {
+	static struct entry ignored;
 	uint64_t key;
 
 	memcpy(&key, hash_of(seed->name, strlen(seed->name)).b, sizeof key);
@@ -32,17 +36,51 @@ void distance_note_seed(const struct config_seed *seed, int64_t rtt_ms)
 		uint64_t old = 0;
 
 		if (atomic_compare_exchange_strong(&seeds[i].key, &old, key) ||
-		    old == key) {
-			seeds[i].rtt_ms = rtt_ms;
-			return;
-		}
+		    old == key)
+			return &seeds[i];
 	}
+	return &ignored;
+}
+
+void distance_note_seed(const struct config_seed *seed, int64_t rtt_ms)
+{
+	entry_of(seed)->rtt_ms = rtt_ms;
+}
+
+void distance_note_reply(const struct config_seed *seed, int64_t unseen_ms)
+{
+	struct entry *e = entry_of(seed);
+
+	e->replies[e->next++ % REPLIES] = (int)MIN(unseen_ms, LONGEST_MS) + 1;
+}
+
+void distance_forget_replies(const struct config_seed *seed)
+{
+	struct entry *e = entry_of(seed);
+
+	for (size_t i = 0; i < REPLIES; i++)
+		e->replies[i] = 0;
+}
+
+int64_t distance_unseen_ms(void)
+{
+	int least = 0;
+
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX && seeds[i].key != 0; i++)
+		for (size_t k = 0; k < REPLIES; k++) {
+			int reply = seeds[i].replies[k];
+
+			if (reply != 0 && (least == 0 || reply < least))
+				least = reply;
+		}
+	return MAX(least - 1, 0);
 }
 
 int64_t distance_ms(int round_trips)
 {
-	int64_t ms = reported_ms;
+	int64_t ms = distance_unseen_ms();
 
+	ms = MAX(ms, reported_ms);
 	for (size_t i = 0; i < CONFIG_SEEDS_MAX && seeds[i].key != 0; i++)
 		ms = MAX(ms, seeds[i].rtt_ms);
 	return ms < NEAR_MS ? 0 : round_trips * MIN(ms, LONGEST_MS);

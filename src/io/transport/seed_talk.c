@@ -48,6 +48,38 @@ static enum err connect_to(struct attempt *x, struct talk *t, bool tests,
 		       : e;
 }
 
+/* Records how long the seed's latest reply took, and extends the deadlines for
+ * a proxy. far_ms: what the kernel's round trip adds to them. */
+static void time_reply(const struct attempt *x, struct talk *t, int64_t far_ms)
+{
+	int64_t ms;
+
+	/* Only a handshake is answered without waiting for others. A hurried
+	 * request asks one seed alone, so it cannot discover a distance. */
+	if (channel_is_keyed(&t->channel) &&
+	    (x->timeout_ms >= DEAD_MS || distance_ms(1) > 0))
+		distance_note_reply(x->seed, sock_unseen_ms(t->fd));
+	ms = TALK_ROUNDS * distance_unseen_ms();
+	t->far_ms = MAX(far_ms, ms);
+}
+
+/* Runs the handshake, which includes a proxy's own connect, and the request. */
+static enum err converse(struct attempt *x, struct talk *t, int64_t hail_ms,
+			 int64_t deadline_ms)
+{
+	int64_t far_ms = t->far_ms;
+	enum err e = talk_hail(t, x->as->greeting, 0,
+			       hail_ms + 2 * distance_unseen_ms());
+
+	if (e != ERR_OK)
+		return e;
+	time_reply(x, t, far_ms);
+	e = talk_ask(t, x->request, x->want, x->reply, deadline_ms);
+	if (e == ERR_OK)
+		time_reply(x, t, far_ms);
+	return e;
+}
+
 static enum err ask_addresses(struct attempt *x)
 {
 	const struct asker *as = x->as;
@@ -75,9 +107,9 @@ static enum err ask_addresses(struct attempt *x)
 		if (e == ERR_OK || (e != ERR_STOPPED && share_ms >= DEAD_MS))
 			distance_note_seed(x->seed, t->far_ms / TALK_ROUNDS);
 		if (e == ERR_OK)
-			e = talk_hail(t, as->greeting, 0, now_ms + share_ms);
-		if (e == ERR_OK)
-			e = talk_ask(t, x->request, x->want, x->reply, deadline);
+			e = converse(x, t, now_ms + share_ms, deadline);
+		if (e != ERR_OK && e != ERR_STOPPED && share_ms >= DEAD_MS)
+			distance_forget_replies(x->seed);
 		if (e != ERR_OK || t == &own)
 			talk_close(t);
 		if (e == ERR_OK || e == ERR_STOPPED ||

@@ -7,8 +7,8 @@ A row is a function with @row. It prepares on a healthy network, calls day.begin
 results on the machines, and states with day.allow() what must cross edge's line. A column is a
 subclass of Day. Every cell also fails if a healthy link is dropped, or the line carries too much.
 
-The columns long_round_trip_MS have no fault but the distance, so their cells also fail for any
-warning. Only they run the rows with @distant_row, which allow no more time than the defaults do.
+The columns long_round_trip_MS and tcp_proxy_MS have no fault but the distance, so their cells also
+fail for any warning. Only they run the rows with @distant_row, which allow only the default times.
 Only the column slow_machine runs the rows with @bulk_row, which send megabytes of messages.
 """
 
@@ -346,8 +346,11 @@ class BehindRouter(Day, name="behind_router"):
     """Edge is behind a masquerading router, whose line is the one that is measured."""
 
     def start(self, **how):
-        self.edge.put_behind_router()
+        self.put_behind_router()
         super().start(**how)
+
+    def put_behind_router(self):
+        self.edge.put_behind_router()
 
     def prepare(self):
         if self.edge.is_up():
@@ -368,10 +371,13 @@ class DistantShop(BehindRouter):
         super().__init__(*arguments)
         self.faults = []
 
-    def start(self, **how):
+    def put_behind_router(self):
         """The shop has never had a short line."""
+        super().put_behind_router()
+        self.lengthen_line()
+
+    def lengthen_line(self):
         self.edge.set_distance(self.round_trip_ms, self.loss_percent)
-        super().start(**how)
 
     def round_trips(self, count):
         return count * self.round_trip_ms / 1000
@@ -411,6 +417,25 @@ class OtherContinent(DistantShop, name="long_round_trip_300"):
 
 
 class Satellite(DistantShop, name="long_round_trip_650"):
+    round_trip_ms = 650
+
+
+class BehindProxy(DistantShop):
+    """The shop's router ends each TCP connection, so no kernel sees the distance."""
+
+    def lengthen_line(self):
+        self.hosts.add_proxy(self.edge.number, self.round_trip_ms)
+
+
+class NearProxy(BehindProxy, name="tcp_proxy_80"):
+    round_trip_ms = 80
+
+
+class DistantProxy(BehindProxy, name="tcp_proxy_300"):
+    round_trip_ms = 300
+
+
+class SatelliteModem(BehindProxy, name="tcp_proxy_650"):
     round_trip_ms = 650
 
 

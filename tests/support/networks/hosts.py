@@ -146,6 +146,20 @@ class Hosts:
         run([*self.prefix(i), "nft", "-f", "-"],
             f"add rule ip router ports iifname wire tcp dport {port} dnat to 192.168.1.1\n")
 
+    def add_proxy(self, i, round_trip_ms):
+        """Lets router i end the TCP connections that leave its LAN. See tcp_proxy.py."""
+        script = Path(__file__).with_name("tcp_proxy.py")
+        proxy = subprocess.Popen(
+            [*self.prefix(i), sys.executable, script, GATEWAY, "3129", str(round_trip_ms)],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.held.append(proxy)
+        if proxy.stdout.readline() != b"ready\n":
+            raise OSError("the proxy has not started")
+        run([*self.prefix(i), "nft", "-f", "-"], f"""
+            insert rule ip router own ct state established,related accept
+            add rule ip router ports iifname lan ip daddr != 192.168.1.0/24 \
+                meta l4proto tcp dnat to {GATEWAY}:3129\n""")
+
     def add_modem(self, i, carrier):
         """Gives host i an idle second line through host `carrier`, which becomes a router that
         translates only the address that it gave out."""

@@ -5,6 +5,7 @@ import resource
 import select
 import socket
 import struct
+import time
 
 import client
 import pytest
@@ -49,6 +50,22 @@ def test_a_line_has_at_most_64_unanswered_rings(net, keep):
     line = open_line(seed, keep)
     splice(seed, keep, line)
     assert calls(seed, keep, 65) == ["ringing"] * 64 + ["full"]
+
+
+def test_a_late_listen_counts_as_distance_until_an_accept_is_quick(net, keep):
+    def round_trip_ms():
+        caller = keep(tell(seed, "Connect", address=ADDRESS))
+        keep(tell(seed, "Accept", token=line.recv()["token"]))
+        return caller.recv().fields.get("rtt_ms", 0)
+
+    seed, = start_seeds(net, seed__handshake="10m")
+    line = keep(client.Conn(seed.address))
+    time.sleep(0.5)
+    line.send_bytes(client.frame({"type": "Listen", "address": ADDRESS, "incarnation": 1,
+                                  "timeout_ms": 60000}))
+    assert line.recv()["verdict"] == "ok"
+    assert round_trip_ms() >= 450
+    wait_until(lambda: round_trip_ms() < 100)
 
 
 @pytest.mark.parametrize("announced, allowed", [(3, 3), (2**32, 512)])

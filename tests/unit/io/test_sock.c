@@ -460,6 +460,27 @@ TEST(a_path_is_blocked_only_after_a_time_without_progress)
 	kernel_says = NULL;
 }
 
+TEST(a_delay_is_unseen_if_the_kernels_round_trip_does_not_explain_it)
+{
+	static const struct {
+		uint32_t rtt_ms, delay_ms, unseen_ms;
+	} rows[] = {
+		{ 0, 59, 0 }, { 0, 80, 80 }, { 60, 310, 310 }, { 300, 650, 0 }
+	};
+	static struct tcp_info info;
+
+	kernel_says = &info;
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		info.tcpi_rtt = rows[i].rtt_ms * 1000;
+		info.tcpi_last_data_recv = 5000; /* this process has stalled */
+		info.tcpi_last_data_sent = 5000 + rows[i].delay_ms;
+		assert_int_equal(sock_unseen_ms(-1), rows[i].unseen_ms);
+	}
+	info.tcpi_last_data_sent = 0; /* no reply yet */
+	assert_int_equal(sock_unseen_ms(-1), 0);
+	kernel_says = NULL;
+}
+
 TEST(an_old_kernel_shows_progress_in_bytes)
 {
 	static const struct tcp_info info = { .tcpi_bytes_acked = 7,

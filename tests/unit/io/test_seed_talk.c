@@ -1,0 +1,173 @@
+/* What a request to a seed shows about the distance. */
+#include "io/transport/seed_talk.h"
+
+#include "sockets.h"
+
+#include "io/transport/distance.h"
+
+#include <fcntl.h>
+
+#define KEY "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=\n"
+#define HURRIED_MS 1999
+#define NO_REPLY (-1)
+
+/* The delays of the handshake and of the reply, as the kernel reports them. */
+static int64_t delays[2];
+static size_t measured;
+
+int64_t __wrap_sock_unseen_ms(int fd);
+int64_t __wrap_sock_unseen_ms(__attribute__((unused)) int fd)
+{
+	return delays[measured++ % 2];
+}
+
+int64_t __wrap_sock_rtt_us(int fd);
+int64_t __wrap_sock_rtt_us(__attribute__((unused)) int fd)
+{
+	return 0;
+}
+
+struct fixture {
+	char room[ROOM_MAX];
+	struct greeting greeting;
+	struct config_seed a, b; /* one listener stands for both */
+	int listener;
+	int64_t timeout_ms;
+	int64_t far_ms; /* of the latest talk */
+};
+
+static void open_seeds(struct fixture *f)
+{
+	char path[ROOM_MAX + 8];
+	struct buf why = { 0 };
+	struct addr bound;
+	int fd;
+
+	room_make(f->room);
+	snprintf(path, sizeof path, "%s/key", f->room);
+	fd = open(path, O_CREAT | O_WRONLY, 0600);
+	assert_int_equal(write(fd, KEY, strlen(KEY)), strlen(KEY));
+	close(fd);
+	assert_ok(keys_open(&f->greeting.keys, path, &why));
+	f->greeting.role = CHANNEL_TO_SEED;
+	f->listener = listen_local(ADDR_V4, &bound);
+	f->a = (struct config_seed){ "a", "127.0.0.1", .port = bound.port };
+	f->b = (struct config_seed){ "b", "127.0.0.1", .port = bound.port };
+	f->timeout_ms = PATIENCE_MS;
+}
+
+static void close_seeds(struct fixture *f)
+{
+	distance_forget_replies(&f->a);
+	distance_forget_replies(&f->b);
+	distance_note(0);
+	sock_close(f->listener);
+	keys_close(f->greeting.keys);
+	room_remove(f->room);
+}
+
+FIXTURE(open_seeds, close_seeds);
+
+static void *answer(void *arg)
+{
+	struct fixture *f = arg;
+	struct message m, reply = { .type = MSG_RELAY_REPLY };
+	struct addr remote;
+	struct talk t;
+	int fd;
+
+	(void)poll(&(struct pollfd){ .fd = f->listener, .events = POLLIN }, 1,
+		   PATIENCE_MS);
+	if (sock_accept(f->listener, &fd, &remote) != ERR_OK)
+		return NULL;
+	talk_accept(&t, &f->greeting, fd, NULL, FRAME_BODY_MAX);
+	if (talk_recv(&t, &m, SOON) == ERR_OK) {
+		message_clear(&m);
+		if (delays[1] != NO_REPLY)
+			talk_post(&t, &reply);
+	}
+	talk_close(&t);
+	sock_close(fd);
+	return NULL;
+}
+
+/* Returns the distance after one request. */
+static int64_t ask(struct fixture *f, const struct config_seed *seed,
+		   int64_t handshake_ms, int64_t reply_ms)
+{
+	struct message m = { .type = MSG_LIVELINESS }, reply = { 0 };
+	struct addr anywhere = { 0 }, who;
+	struct talk t;
+	struct asker as = { &f->greeting, &anywhere, NULL, &t };
+	pthread_t thread;
+	enum err e;
+
+	delays[0] = handshake_ms;
+	delays[1] = reply_ms;
+	measured = 0;
+	assert_ok(thread_start(&thread, answer, f, "seed"));
+	e = seed_talk(seed, &as, &m, MSG_RELAY_REPLY, NULL, f->timeout_ms,
+		      &reply, &who);
+	thread_join(thread);
+	assert_int_equal(e == ERR_OK, reply_ms != NO_REPLY);
+	f->far_ms = t.far_ms;
+	if (e == ERR_OK)
+		talk_close(&t);
+	message_clear(&reply);
+	return distance_ms(1);
+}
+
+FIXTURE_TEST(a_proxy_does_not_hide_the_distance)
+{
+	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
+	assert_int_equal(f->far_ms, TALK_ROUNDS * 650);
+	assert_int_equal(ask(f, &f->b, 1300, 2650), 650);
+}
+
+FIXTURE_TEST(a_seed_that_stalls_once_is_near)
+{
+	assert_int_equal(ask(f, &f->a, 1600, 0), 0);
+	assert_int_equal(f->far_ms, 0);
+}
+
+FIXTURE_TEST(a_seed_that_waits_for_its_call_back_is_near)
+{
+	assert_int_equal(ask(f, &f->a, 0, 2000), 0);
+}
+
+FIXTURE_TEST(an_overloaded_seed_is_near_while_another_is_healthy)
+{
+	assert_int_equal(ask(f, &f->a, 0, 0), 0);
+	for (int i = 0; i < 5; i++)
+		assert_int_equal(ask(f, &f->b, 800, 800), 0);
+	assert_int_equal(f->far_ms, 0);
+}
+
+FIXTURE_TEST(a_line_has_become_long_after_two_slow_requests)
+{
+	assert_int_equal(ask(f, &f->a, 0, 0), 0);
+	assert_int_equal(ask(f, &f->a, 600, 300), 0);
+	assert_int_equal(ask(f, &f->a, 600, 300), 300);
+	assert_int_equal(ask(f, &f->a, 0, 0), 0);
+}
+
+FIXTURE_TEST(a_seed_that_fails_no_longer_counts)
+{
+	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
+	assert_int_equal(ask(f, &f->a, 1300, NO_REPLY), 0);
+}
+
+FIXTURE_TEST(a_hurried_request_only_refines_a_known_distance)
+{
+	f->timeout_ms = HURRIED_MS;
+	assert_int_equal(ask(f, &f->a, 150, 150), 0);
+	distance_note(100);
+	assert_int_equal(ask(f, &f->a, 300, 150), 150);
+}
+
+FIXTURE_TEST(without_a_handshake_nothing_is_measured)
+{
+	keys_close(f->greeting.keys);
+	f->greeting.keys = NULL;
+	assert_int_equal(ask(f, &f->a, 2000, 2000), 0);
+}
