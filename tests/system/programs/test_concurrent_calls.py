@@ -109,6 +109,15 @@ def test_a_failure_stops_the_higher_numbers_whatever_the_order_of_the_calls(shop
     assert shop.texts() == [f"till {n}" for n in (1, 2, 3, 4, 6)]
 
 
+def test_a_number_that_is_cancelled_before_the_first_turn_stops_no_lower_one(shop, seedpeer):
+    async def use(peer):
+        leaver, high, low = sell(peer, 2), sell(peer, 3), sell(peer, 1)
+        await asyncio.sleep(0)
+        leaver.cancel()
+        assert await kinds(leaver, high, low) == ["CancelledError", "BlockingIOError", "Sent"]
+    run(seedpeer, use)
+
+
 def test_stopped_numbers_end_in_rising_order_so_that_their_retries_do(shop, seedpeer):
     async def use(peer):
         shop.down()

@@ -50,6 +50,20 @@ def test_the_c_program(net):
                                    "office: ok ", "office: ok 250", ""]
 
 
+@pytest.mark.parametrize("name", ["office", "till"])
+def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
+    unit = (SOURCE.parent / f"{name}.service").read_text()
+    commands = next(text for text in PAGE.split("\n\n") if f"enable --now {name}" in text)
+    settings = " ".join(f"'{line}'" for line in re.findall("^#   (.*)", unit, re.M))
+    assert commands.split("\n    # ")[1:] == [
+        f"useradd --system {re.search('^User=(.*)', unit, re.M)[1]}",
+        re.search("^# (install .*)", unit, re.M)[1],
+        f"cp /usr/share/seedpeer/shop/{name}.service /etc/systemd/system",
+        rf"printf '%s\n' {settings} >>/etc/seedpeer/config.ini",
+        "systemctl reload seedpeer-peer@any",
+        f"systemctl enable --now {name}"]
+
+
 def test_the_network_in_one_process(net):
     done = net.run(sys.executable, "-c", on_loopback(block("python", 'seed="a"')),
                    env={"PYTHONPATH": f"{BIN}/lib"}, timeout=60)

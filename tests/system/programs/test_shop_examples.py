@@ -153,6 +153,18 @@ def test_it_sells_while_its_database_is_read_and_a_plain_copy_is_whole(shop, tmp
     assert chain.sales(shop.office_db) == chain.sales(shop.till_db)
 
 
+def test_sales_that_have_waited_are_delivered_without_another_sale(shop):
+    shop.sell()
+    shop.wait_delivered()
+    with chain.reading(shop.till_db):
+        shop.sell("cake")
+        shop.till.kill()
+        chain.sql(shop.office_db, "DELETE FROM sales")
+        shop.start_till()
+        wait_until(lambda: "sale 1 is at the office" in chain.said(shop.till), 60)
+    wait_until(lambda: "sale 2 is at the office" in chain.said(shop.till), 60)
+
+
 def test_the_office_tells_prices_while_a_sale_waits_for_a_reader(shop, tmp_path):
     shop.start_office("office.READER_SECONDS = 600")
     with chain.reading(shop.office_db):

@@ -68,6 +68,16 @@ def test_a_batch_that_has_timed_out_is_repeated_in_small_ones(line):
     assert line(lambda queries: 10**6 if queries < 20 else 200).deliver([("bun" * 10, 1)] * 8000)
 
 
+def test_a_price_check_outlasts_six_round_trips_of_300_ms(seedpeer):
+    def query(name, data, machine, timeout):
+        if timeout <= 6 * 0.3:
+            raise TimeoutError
+        return seedpeer.Results(True, "", [
+            SimpleNamespace(result="ok", data=b"250", truncated=False)])
+    price_of = runpy.run_path(chain.EXAMPLES / "till.py")["price_of"]
+    assert price_of(SimpleNamespace(query=query, get=lambda _: b"199"), "tea") == b"250"
+
+
 def test_retries_back_off_with_jitter(line):
     dead = line(lambda _: 0.001)
     assert not dead.deliver([("bun", 1)])

@@ -260,6 +260,7 @@ TEST(a_seed_has_left_an_address_once_its_name_leads_to_a_seed_elsewhere)
 		{ "21", true, false }, { "23457890", true, false },
 		{ "2", true, true },   { "", false, true },
 		{ "1", false, false }, { "2", false, true },
+		{ "23456789", true, true }, /* seven of its family */
 	};
 	struct config_seed seed = { .host = "moving.example",
 				    .port = (uint16_t)getpid() };

@@ -3,6 +3,7 @@
 
 #include "sockets.h"
 
+#include "io/transport/dial.h"
 #include "io/transport/distance.h"
 
 #include <fcntl.h>
@@ -25,6 +26,19 @@ int64_t __wrap_sock_rtt_us(int fd);
 int64_t __wrap_sock_rtt_us(__attribute__((unused)) int fd)
 {
 	return 0;
+}
+
+static int64_t hail_end_ms; /* of the latest handshake */
+
+enum err __real_talk_hail(struct talk *t, const struct greeting *g, size_t nth,
+			  int64_t deadline_ms);
+enum err __wrap_talk_hail(struct talk *t, const struct greeting *g, size_t nth,
+			  int64_t deadline_ms);
+enum err __wrap_talk_hail(struct talk *t, const struct greeting *g, size_t nth,
+			  int64_t deadline_ms)
+{
+	hail_end_ms = deadline_ms + t->far_ms;
+	return __real_talk_hail(t, g, nth, deadline_ms);
 }
 
 struct fixture {
@@ -122,6 +136,43 @@ FIXTURE_TEST(a_proxy_does_not_hide_the_distance)
 	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
 	assert_int_equal(f->far_ms, TALK_ROUNDS * 650);
 	assert_int_equal(ask(f, &f->b, 1300, 2650), 650);
+}
+
+FIXTURE_TEST(the_next_handshake_has_time_for_the_proxys_own_connect)
+{
+	int64_t end_ms;
+
+	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
+	end_ms = clock_ms() + f->timeout_ms;
+	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
+	assert_true(hail_end_ms >= end_ms + 1300);
+}
+
+/* Returns what a direct call to the listener adds to its deadlines. */
+static int64_t dial(struct fixture *f, struct addr to)
+{
+	struct dialing d = { &f->greeting, &to, .within_ms = PATIENCE_MS };
+	struct talk t;
+	pthread_t thread;
+	int64_t far_ms;
+
+	to.port = f->a.port;
+	assert_ok(thread_start(&thread, answer, f, "member"));
+	assert_ok(dial_open(&t, &d));
+	far_ms = t.far_ms;
+	talk_close(&t);
+	thread_join(thread);
+	return far_ms;
+}
+
+FIXTURE_TEST(a_proxy_before_the_seeds_is_before_every_other_machine)
+{
+	/* It does not count as loopback, but leads there. */
+	struct addr elsewhere = { .family = ADDR_V4 };
+
+	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
+	assert_int_equal(dial(f, elsewhere), TALK_ROUNDS * 650);
+	assert_int_equal(dial(f, local_addr(ADDR_V4)), 0);
 }
 
 FIXTURE_TEST(a_seed_that_stalls_once_is_near)
