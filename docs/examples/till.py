@@ -75,6 +75,8 @@ class Ledger:
                     self.db.commit()
                     self.has_waiting = True
                     say(f"not yet in till.db, but in till.db-waiting: {error}", sys.stderr)
+            finally:
+                self.db.rollback()  # if neither file has taken them
             return not self.has_waiting
 
 
@@ -119,7 +121,14 @@ def sell(peer: seedpeer.Peer, ledger: Ledger, item: str) -> bool:
         say(f"{item} has no price")
         return False
     last_prices[item] = price
-    ledger.store((uuid.uuid4().hex, item, int(price)))
+    sale = uuid.uuid4().hex, item, int(price)
+    while True:
+        try:
+            ledger.store(sale)
+            break
+        except sqlite3.OperationalError as error:  # both files are being read, or the disk is full
+            say(f"cannot store the sale yet: {error}", sys.stderr)
+            time.sleep(1)
     say(f"sold {item} for {int(price)} cents")
     return True
 

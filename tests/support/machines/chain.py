@@ -60,11 +60,11 @@ def add_sales(path, rows):
 
 
 @contextlib.contextmanager
-def reading(path):
+def reading(path, table="sales"):
     """Reads the database meanwhile, as a long report does."""
     with contextlib.closing(sqlite3.connect(path, timeout=30)) as db:
         db.execute("BEGIN")
-        db.execute("SELECT count(*) FROM sales").fetchall()
+        db.execute(f"SELECT count(*) FROM {table}").fetchall()
         yield
 
 

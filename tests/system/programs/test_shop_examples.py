@@ -165,6 +165,18 @@ def test_sales_that_have_waited_are_delivered_without_another_sale(shop):
     wait_until(lambda: "sale 2 is at the office" in chain.said(shop.till), 60)
 
 
+def test_a_sale_waits_while_both_of_its_files_are_read(shop):
+    shop.sell()
+    with chain.reading(shop.till_db), chain.reading(f"{shop.till_db}-waiting", "waiting"):
+        shop.till.popen.stdin.write(b"cake\n")
+        shop.till.popen.stdin.flush()
+        wait_until(lambda: shop.till.err().count("cannot store the sale") > 1, 60)
+        assert b"sold cake" not in shop.till.out()
+    shop.sell()
+    wait_until(lambda: len(chain.sales(shop.office_db)) == 3, 60)
+    assert chain.sales(shop.till_db) == chain.sales(shop.office_db)
+
+
 def test_the_office_tells_prices_while_a_sale_waits_for_a_reader(shop, tmp_path):
     shop.start_office("office.READER_SECONDS = 600")
     with chain.reading(shop.office_db):
