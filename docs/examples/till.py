@@ -47,7 +47,9 @@ class Ledger:
             PRAGMA main.synchronous = EXTRA;  -- by default, a power loss can undo a commit
             PRAGMA spare.synchronous = EXTRA;
             CREATE TABLE IF NOT EXISTS {SALES};
-            CREATE TABLE IF NOT EXISTS spare.waiting (uid, item, cents);""")
+            CREATE TABLE IF NOT EXISTS spare.waiting (uid, item, cents);
+            -- A backup may have copied the two files at different times.
+            DELETE FROM waiting WHERE uid IN (SELECT uid FROM sales);""")
         self.has_waiting = bool(self.read("SELECT 1 FROM waiting LIMIT 1"))
         self.db.execute("PRAGMA busy_timeout = 250")  # how long a reader may delay a sale, in ms
 

@@ -177,6 +177,20 @@ def test_a_sale_waits_while_both_of_its_files_are_read(shop):
     assert chain.sales(shop.till_db) == chain.sales(shop.office_db)
 
 
+def test_a_backup_of_its_directory_may_have_a_sale_in_both_files(shop, tmp_path):
+    waiting = f"{shop.till_db}-waiting"
+    shop.sell()
+    with chain.reading(shop.till_db):
+        shop.sell("cake")
+        shutil.copy(waiting, tmp_path / "waiting")
+    wait_until(lambda: "till.db has all sales again" in shop.till.err())
+    shop.till.kill()
+    shutil.copy(tmp_path / "waiting", waiting)
+    shop.start_till()
+    shop.sell()
+    assert len(chain.sales(shop.till_db)) == 3
+
+
 def test_the_office_tells_prices_while_a_sale_waits_for_a_reader(shop, tmp_path):
     shop.start_office("office.READER_SECONDS = 600")
     with chain.reading(shop.office_db):
