@@ -11,8 +11,10 @@ the daemon's user.
 from __future__ import annotations
 
 import json
+import os
 import random
 import re
+import signal
 import sqlite3
 import sys
 import threading
@@ -204,8 +206,21 @@ def clerk(ledger: Ledger, sold: threading.Event) -> None:
         time.sleep(1)
 
 
+def stop(ledger: Ledger) -> None:
+    """Ends the till when no sale waits, so that a copy of a stopped till's till.db is whole."""
+    if ledger.has_waiting:
+        say("stopping after the readers of till.db have ended", sys.stderr)
+    while True:
+        with ledger.lock:
+            if not ledger.has_waiting:
+                os._exit(0)
+        time.sleep(0.1)
+
+
 def main(shop: str, directory: Path) -> None:
     ledger = Ledger(directory)
+    signal.signal(signal.SIGTERM,
+                  lambda *_: threading.Thread(target=stop, daemon=True, args=[ledger]).start())
     sold, closing = threading.Event(), threading.Event()
     with seedpeer.Peer({"receive": False}) as peer:
         thread = threading.Thread(target=courier, daemon=True,

@@ -191,6 +191,17 @@ def test_a_backup_of_its_directory_may_have_a_sale_in_both_files(shop, tmp_path)
     assert len(chain.sales(shop.till_db)) == 3
 
 
+def test_it_stops_only_when_its_database_has_all_sales(shop):
+    shop.sell()
+    with chain.reading(shop.till_db):
+        shop.sell("cake")
+        shop.till.popen.terminate()
+        wait_until(lambda: "stopping after the readers" in shop.till.err())
+        shop.sell()
+    assert shop.till.wait(60) == 0
+    assert len(chain.sales(shop.till_db)) == 3
+
+
 def test_the_office_tells_prices_while_a_sale_waits_for_a_reader(shop, tmp_path):
     shop.start_office("office.READER_SECONDS = 600")
     with chain.reading(shop.office_db):
