@@ -26,6 +26,7 @@ from typing import Any, TextIO
 import seedpeer
 
 PRICE_SECONDS = 2  # a first call to an office behind NAT takes six round trips
+READER_MS = 5000  # a sale waits this long for a reader of till.db, and then goes ahead
 MIN_BYTES, MAX_BYTES = 4_000, 60_000  # of the sales in one query, which has at most 64 KiB
 BATCH_SECONDS = 2  # batches grow while they take less, and otherwise shrink
 CHECK_SECONDS = 600  # without a sale, it asks this often whether the office still has them all
@@ -53,7 +54,6 @@ class Ledger:
             -- A backup may have copied the two files at different times.
             DELETE FROM waiting WHERE uid IN (SELECT uid FROM sales);""")
         self.has_waiting = bool(self.read("SELECT 1 FROM waiting LIMIT 1"))
-        self.db.execute("PRAGMA busy_timeout = 250")  # how long a reader may delay a sale, in ms
 
     def read(self, statement: str, *values: object) -> list[Any]:
         with self.lock:
@@ -63,6 +63,7 @@ class Ledger:
         """Commits the waiting sales and these to till.db. If it cannot, these wait too."""
         with self.lock:
             try:
+                self.db.execute(f"PRAGMA busy_timeout = {250 if self.has_waiting else READER_MS}")
                 if self.has_waiting:  # one transaction covers both files
                     self.db.execute("INSERT INTO sales (uid, item, cents)"
                                     " SELECT * FROM waiting ORDER BY rowid")

@@ -5,7 +5,7 @@ import shutil
 import chain
 import pytest
 from chain import Shop
-from net import wait_until
+from net import holds, wait_until
 
 pytestmark = pytest.mark.usefixtures("seedpeer")
 
@@ -129,6 +129,17 @@ def test_an_idle_till_notices_a_restored_office(shop):
         shop.wait_delivered()
 
 
+def test_a_short_reader_only_delays_a_sale(shop):
+    shop.sell()
+    with chain.reading(shop.till_db):
+        shop.till.popen.stdin.write(b"cake\n")
+        shop.till.popen.stdin.flush()
+        holds(lambda: b"sold cake" not in shop.till.out(), 0.6)
+    wait_until(lambda: b"sold cake" in shop.till.out())
+    assert len(chain.sales(shop.till_db)) == 2 and "not yet in till.db" not in shop.till.err()
+
+
+@pytest.mark.slow
 def test_it_sells_while_its_database_is_read_and_a_plain_copy_is_whole(shop, tmp_path):
     def copied():
         return [item for item, in chain.sql(shutil.copy(shop.till_db, tmp_path / "copy.db"),
@@ -153,6 +164,7 @@ def test_it_sells_while_its_database_is_read_and_a_plain_copy_is_whole(shop, tmp
     assert chain.sales(shop.office_db) == chain.sales(shop.till_db)
 
 
+@pytest.mark.slow
 def test_sales_that_have_waited_are_delivered_without_another_sale(shop):
     shop.sell()
     shop.wait_delivered()
@@ -165,6 +177,7 @@ def test_sales_that_have_waited_are_delivered_without_another_sale(shop):
     wait_until(lambda: "sale 2 is at the office" in chain.said(shop.till), 60)
 
 
+@pytest.mark.slow
 def test_a_sale_waits_while_both_of_its_files_are_read(shop):
     shop.sell()
     with chain.reading(shop.till_db), chain.reading(f"{shop.till_db}-waiting", "waiting"):
@@ -177,6 +190,7 @@ def test_a_sale_waits_while_both_of_its_files_are_read(shop):
     assert chain.sales(shop.till_db) == chain.sales(shop.office_db)
 
 
+@pytest.mark.slow
 def test_a_backup_of_its_directory_may_have_a_sale_in_both_files(shop, tmp_path):
     waiting = f"{shop.till_db}-waiting"
     shop.sell()
@@ -191,6 +205,7 @@ def test_a_backup_of_its_directory_may_have_a_sale_in_both_files(shop, tmp_path)
     assert len(chain.sales(shop.till_db)) == 3
 
 
+@pytest.mark.slow
 def test_it_stops_only_when_its_database_has_all_sales(shop):
     shop.sell()
     with chain.reading(shop.till_db):
