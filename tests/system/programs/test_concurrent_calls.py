@@ -132,21 +132,49 @@ def test_stopped_numbers_end_in_rising_order_so_that_their_retries_do(shop, seed
     run(seedpeer, use)
 
 
-@pytest.mark.parametrize("timeout, left, publishes, limits", [
-    (2, 1.5, True, (1.5,)),
-    (2, 0.01, True, (0.8, 0.96)),
-    (2, -0.1, True, (0.8, 0.85)),
-    (2, -0.2, True, None),
-    (Decimal("0.1"), -0.2, True, (0.1, 0.75)),
-    (2, 0.01, False, (0.01,)),
-    (2, -5, False, (0.001,))])
-def test_the_limits_of_a_late_call(seedpeer, monkeypatch, timeout, left, publishes, limits):
+def test_a_failed_retry_of_a_published_number_stops_no_higher_one(shop, seedpeer):
+    async def use(peer):
+        shop.down()
+        calls = [sell(peer, n) for n in (2, 3)]
+        await asyncio.sleep(0.01)
+        retry = sell(peer, 1)
+        await asyncio.sleep(0.01)
+        retry.cancel()
+        await asyncio.to_thread(shop.up)
+        assert await kinds(retry, *calls) == ["CancelledError", "Sent", "Sent"]
+        assert await kinds(sell(peer, 4), sell(peer, 4, data=7), sell(peer, 5)) == \
+            ["Sent", "TypeError", "Sent"]
+    run(seedpeer, use)
+
+
+@pytest.mark.parametrize("timeout, left, least, limits", [
+    (2, 1.5, 0.8, (1.5,)),
+    (2, 0.01, 0.8, (0.8, 0.96)),
+    (2, -0.1, 0.8, (0.8, 0.85)),
+    (2, -0.3, 0.8, (0.65, 0.65)),
+    (2, -5, 0.8, (0.1, 0.1)),
+    (Decimal("0.1"), -0.2, 0.8, (0.1, 0.75)),
+    (2, 0.01, 0, (0.01,)),
+    (2, -5, 0, (0.001,))])
+def test_the_limits_of_a_late_call(seedpeer, monkeypatch, timeout, left, least, limits):
     monkeypatch.setattr(seedpeer, "time", SimpleNamespace(monotonic=lambda: 0))
-    if limits is None:
-        with pytest.raises(BlockingIOError, match="not begun"):
-            seedpeer._limits(timeout, left, publishes)
-    else:
-        assert seedpeer._limits(timeout, left, publishes) == pytest.approx(limits)
+    assert seedpeer._limits(timeout, left, least) == pytest.approx(limits)
+
+
+def test_a_late_publish_after_a_queued_one_leaves_time_for_the_next(seedpeer, monkeypatch):
+    async def answer(steps):
+        return seedpeer.Sent("origin", 1, 1, outcomes.pop(0), False)
+
+    async def use():
+        queue = seedpeer._Queue(1, False)
+        while outcomes:
+            await seedpeer._call_daemon(lambda timeout, _: timeouts.append(timeout), 2, 0.01,
+                                        queue, True)
+    outcomes, timeouts = [True, False, False], []
+    monkeypatch.setattr(seedpeer, "time", SimpleNamespace(monotonic=lambda: 0))
+    monkeypatch.setattr(seedpeer, "_run_async", answer)
+    asyncio.run(use())
+    assert timeouts == [0.8, 0.1, 0.8]
 
 
 def test_a_late_publish_gets_more_time_but_does_not_wait_for_a_frozen_daemon(shop, seedpeer,
