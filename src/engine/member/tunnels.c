@@ -26,6 +26,7 @@ struct tunnel {
 	struct identity self;
 	struct addr address;  /* at which the seed has answered */
 	int64_t stay_ms;      /* until then, it follows no move of the seed */
+	bool former;          /* the seed has moved; written like `tried` */
 	atomic_bool obsolete; /* another one takes its place, if any */
 	struct addr lan[LAN_MAX]; /* as this seed says; under the lock */
 	size_t lan_count;
@@ -127,21 +128,36 @@ static void note_lan(struct tunnel *l, const struct msg_relay *m)
 	mutex_unlock(&l->owner->mu);
 }
 
-/* The seed's former server may keep running, but callers no longer ask it. */
-static bool follows_move(struct tunnel *l)
+static void add_locked(struct tunnels *r, struct tunnel model) NEEDS(r->mu);
+
+/* Opens a tunnel to the seed's new address. This one stays while it works, for
+ * callers that still have the old address, and replaces any earlier such one.
+ */
+static void follow_move(struct tunnel *l)
 {
-	if (clock_ms() < l->stay_ms ||
+	struct tunnels *r = l->owner;
+
+	if (l->former || clock_ms() < l->stay_ms ||
 	    !seed_names_has_left(&l->seed, &l->address))
-		return false;
-	l->stay_ms = clock_ms() + STAY_MS;
-	log_event(l->owner->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
+		return;
+	log_event(r->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
 		  &l->address, "seed %s has moved to another address",
 		  l->seed.name);
-	return true;
+	mutex_lock(&r->mu);
+	for (struct tunnel *o = r->tunnels; o != NULL; o = o->next)
+		if (o->former && config_seed_same(&o->seed, &l->seed))
+			o->obsolete = true;
+	l->former = true;
+	r->open--;
+	if (!r->stopped && !l->obsolete)
+		add_locked(r, (struct tunnel){ .seed = l->seed,
+					       .self = l->self,
+					       .stay_ms = clock_ms() + STAY_MS,
+					       .tried = true });
+	mutex_unlock(&r->mu);
 }
 
-/* Pings the seed and takes its calls, until the tunnel fails or is obsolete.
- * ERR_OK: the seed has moved. */
+/* Pings the seed and takes its calls, until the tunnel fails or is obsolete. */
 static enum err hold_tunnel(struct tunnel *l, struct talk *t,
 			    const struct config_liveness *c)
 {
@@ -168,8 +184,7 @@ static enum err hold_tunnel(struct tunnel *l, struct talk *t,
 			ping_ms = clock_ms() + c->interval_ms;
 		}
 		message_clear(&m);
-		if (follows_move(l))
-			return ERR_OK;
+		follow_move(l);
 	}
 	return ERR_STOPPED;
 }
@@ -213,7 +228,7 @@ static enum err follow_verdict(struct tunnel *l, struct talk *t,
 	r->open++;
 	note_state(l, NULL);
 	e = hold_tunnel(l, t, c);
-	r->open--;
+	r->open -= !l->former;
 	return e;
 }
 
@@ -262,7 +277,7 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 		message_clear(&reply);
 		talk_close(&t);
 		/* Neither a move nor a key rotation needs a warning. */
-		if (e == ERR_OK || e == ERR_KEY)
+		if (l->former || e == ERR_KEY)
 			return open_ms;
 	}
 	if (e != ERR_STOPPED && !l->obsolete)
@@ -278,7 +293,7 @@ static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 	struct addr lan[LAN_MAX];
 	struct ev_line down = { l->self.addr, .lan.v = lan };
 
-	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete;
+	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete && !l->former;
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
 		if (use_tunnel(l, w) > ms)
 			ms = PAUSE_MS;
@@ -301,22 +316,22 @@ static struct tunnel *find_locked(struct tunnels *r,
 {
 	struct tunnel *l = r->tunnels;
 
-	while (l != NULL && (l->obsolete || !config_seed_same(&l->seed, seed)))
+	while (l != NULL &&
+	       (l->obsolete || l->former || !config_seed_same(&l->seed, seed)))
 		l = l->next;
 	return l;
 }
 
 /* Starts a tunnel. If that fails, the next update tries again. */
-static void add_locked(struct tunnels *r, const struct config_seed *seed,
-		       const struct identity *self) NEEDS(r->mu)
+static void add_locked(struct tunnels *r, struct tunnel model) NEEDS(r->mu)
 {
 	struct tunnel *l = malloc(sizeof *l);
 
 	if (l == NULL)
 		return;
-	*l = (struct tunnel){
-		.job.run = run_tunnel, .owner = r, .seed = *seed, .self = *self
-	};
+	*l = model;
+	l->job.run = run_tunnel;
+	l->owner = r;
 	if (pool_submit(r->threads, &l->job) == ERR_OK)
 		DL_APPEND(r->tunnels, l);
 	else
@@ -339,7 +354,8 @@ void tunnels_update(struct tunnels *r, const struct identity *self)
 			l->obsolete = true;
 	for (size_t i = 0; i < c->seed_count && relayed && !r->stopped; i++)
 		if (find_locked(r, &c->seeds[i]) == NULL)
-			add_locked(r, &c->seeds[i], self);
+			add_locked(r, (struct tunnel){ .seed = c->seeds[i],
+						       .self = *self });
 	mutex_unlock(&r->mu);
 }
 

@@ -194,12 +194,13 @@ def test_a_tunnel_follows_a_moved_seed_while_the_old_one_runs(site):
 
     wait_until(lambda: leads_to_a_seed(new))
     wait_until(lambda: site.tunnels() == {old, new})
-    site.servers[1].seed.wait_log("line ended")
     wait_until(site.shop_answers)
+    holds(lambda: "line ended" not in site.servers[1].seed.synced_log(), 0.5)
+    assert site.shop.ask("--to", str(site.shop.port), "status")[0]["relay_lines"] == 1
     assert "does not relay" not in site.shop.process.synced_log()
 
     wait_until(lambda: leads_to_a_seed(old))
-    stays(moves=1)  # answers that alternate must not keep the tunnel closed
+    stays(moves=1)  # answers that alternate must not cause endless dials
 
 
 def test_a_refused_key_does_not_lead_back_to_the_former_address(site):
