@@ -11,6 +11,8 @@ It needs `queries = group` in [control], unless it runs as root or as the daemon
 If the daemon stays away, it ends with an error; till.service then starts it again.
 """
 
+from __future__ import annotations
+
 import json
 import re
 import sqlite3
