@@ -50,9 +50,7 @@ class Ledger:
             PRAGMA main.synchronous = EXTRA;  -- by default, a power loss can undo a commit
             PRAGMA spare.synchronous = EXTRA;
             CREATE TABLE IF NOT EXISTS {SALES};
-            CREATE TABLE IF NOT EXISTS spare.waiting (uid, item, cents);
-            -- A backup may have copied the two files at different times.
-            DELETE FROM waiting WHERE uid IN (SELECT uid FROM sales);""")
+            CREATE TABLE IF NOT EXISTS spare.waiting (uid, item, cents);""")
         self.has_waiting = bool(self.read("SELECT 1 FROM waiting LIMIT 1"))
 
     def read(self, statement: str, *values: object) -> list[Any]:
@@ -65,8 +63,9 @@ class Ledger:
             try:
                 self.db.execute(f"PRAGMA busy_timeout = {250 if self.has_waiting else READER_MS}")
                 if self.has_waiting:  # one transaction covers both files
-                    self.db.execute("INSERT INTO sales (uid, item, cents)"
-                                    " SELECT * FROM waiting ORDER BY rowid")
+                    # A backup may have copied the two files at different times.
+                    self.db.execute("INSERT INTO sales (uid, item, cents) SELECT * FROM waiting"
+                                    " WHERE uid NOT IN (SELECT uid FROM sales) ORDER BY rowid")
                     self.db.execute("DELETE FROM waiting")
                 self.db.executemany("INSERT INTO sales (uid, item, cents) VALUES (?, ?, ?)", sales)
                 self.db.commit()

@@ -48,7 +48,7 @@ struct tunnels {
 	on_attempt *note;
 	struct addr bound; /* the host on which the member listens */
 	struct pool *threads, *calls;
-	atomic_size_t open;
+	atomic_size_t open, formers; /* working tunnels, by `former` */
 	struct mutex mu; /* tunnels.mu; guards the rest */
 	struct cond tried;
 	struct tunnel *tunnels;
@@ -148,6 +148,7 @@ static void follow_move(struct tunnel *l)
 		if (o->former && config_seed_same(&o->seed, &l->seed))
 			o->obsolete = true;
 	l->former = true;
+	r->formers++;
 	r->open--;
 	if (!r->stopped && !l->obsolete)
 		add_locked(r, (struct tunnel){ .seed = l->seed,
@@ -228,7 +229,10 @@ static enum err follow_verdict(struct tunnel *l, struct talk *t,
 	r->open++;
 	note_state(l, NULL);
 	e = hold_tunnel(l, t, c);
-	r->open -= !l->former;
+	if (l->former)
+		r->formers--;
+	else
+		r->open--;
 	return e;
 }
 
@@ -298,7 +302,7 @@ static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 		if (use_tunnel(l, w) > ms)
 			ms = PAUSE_MS;
 		down.lan.n = tunnels_lan(r, lan);
-		if (r->open == 0 && down.lan.n > 0)
+		if (tunnels_open(r) == 0 && down.lan.n > 0)
 			r->tell(r->me->hub, &down);
 		stopped = back_off(w, ms) == ERR_STOPPED;
 	}
@@ -387,7 +391,7 @@ size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
 	size_t n = 0;
 
 	mutex_lock(&r->mu);
-	if (r->tunnels != NULL && r->open == 0)
+	if (r->tunnels != NULL && tunnels_open(r) == 0)
 		for (; n < MIN(known.n, LAN_MAX); n++)
 			out[n] = known.v[n].member;
 	for (const struct tunnel *l = r->tunnels; l != NULL; l = l->next)
@@ -401,7 +405,11 @@ size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
 
 size_t tunnels_open(const struct tunnels *r)
 {
-	return r != NULL ? r->open : 0;
+	size_t open = r != NULL ? r->open : 0;
+
+	/* A former tunnel counts only if no other works, as its seed has two.
+	 */
+	return open == 0 && r != NULL && r->formers > 0 ? 1 : open;
 }
 
 enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell,

@@ -147,6 +147,18 @@ def test_a_failed_retry_of_a_published_number_stops_no_higher_one(shop, seedpeer
     run(seedpeer, use)
 
 
+def test_a_failure_stops_higher_numbers_after_the_numbering_has_begun_again(seedpeer):
+    async def publish(number):
+        return 1 / (number - 1)
+
+    async def use():
+        queue = seedpeer._Queue(1, True)
+        await queue.run(lambda: publish(7), rank=7)
+        assert await kinds(*(queue.run(lambda n=n: publish(n), rank=n) for n in (1, 2))) == \
+            ["ZeroDivisionError", "BlockingIOError"]
+    asyncio.run(use())
+
+
 @pytest.mark.parametrize("timeout, left, least, limits", [
     (2, 1.5, 0.8, (1.5,)),
     (2, 0.01, 0.8, (0.8, 0.96)),
