@@ -2,6 +2,7 @@
 
 import chain
 import pytest
+from build_helpers import ROOT
 from journal_host import JournalHost
 from net import wait_until
 
@@ -9,7 +10,7 @@ pytestmark = pytest.mark.usefixtures("seedpeer")
 
 
 def start(host, name, *arguments):
-    return chain.start(host, name, *arguments, ".", folder="packaging/retired")
+    return chain.start(host, name, *arguments, ".", folder=ROOT / "packaging/retired")
 
 
 def sql(host, name, statement):
