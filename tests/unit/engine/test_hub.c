@@ -216,6 +216,17 @@ int64_t node_window_ms(const struct node *n, int64_t now_ms)
 	return -1;
 }
 
+struct value_table *node_values(struct node *n)
+{
+	return NULL;
+}
+
+struct value_outlook node_value_outlook(const struct node *n,
+					const struct value_setting *setting)
+{
+	return (struct value_outlook){ 0 };
+}
+
 link_set node_trailing(const struct node *n)
 {
 	return trailing;
