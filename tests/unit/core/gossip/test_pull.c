@@ -463,9 +463,17 @@ TEST(the_widest_range_costs_its_newest_part)
 	play_all(f, "count wants 0");
 }
 
+/* With a large one, messages far behind an announcement are requested at once.
+ */
+static struct fixture *with_small_store(struct fixture *f)
+{
+	f->node->g.store.bytes_max = 1 << 20;
+	return f;
+}
+
 TEST(what_a_wide_hole_closes_is_not_asked_for)
 {
-	struct fixture *f = fixture_with_links(2);
+	struct fixture *f = with_small_store(fixture_with_links(2));
 
 	play(f,
 	     "0 sends a1; 1 has a2-1000000; 0 sends a1000101;"
@@ -703,7 +711,7 @@ TEST(ranges_over_many_holes_cost_little)
 TEST(a_run_full_of_wide_pieces_is_asked_for_all_the_same)
 {
 	enum { PIECES = WANTS_PER_RUN, WIDE = WINDOW + 2 };
-	struct fixture *f = fixture_with_links(5);
+	struct fixture *f = with_small_store(fixture_with_links(5));
 	struct identity a = other_run(1);
 
 	assert_true(hear_new(f, 0, &a, 1));
