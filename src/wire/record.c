@@ -13,8 +13,8 @@ enum { AT_DELETED = 8, AT_KEY_SIZE, AT_WRITER_SIZE, AT_DATA_SIZE };
 #define FILE_MARK "$file:"
 #define FILE_KEY_BYTES (sizeof FILE_MARK - 1 + 2 * sizeof(struct hash))
 
-/* A word of this length with a digit counts as an owner's id, so that a
- * mistyped id does not make a key that every member can write. */
+/* A word of this length counts as an owner's id, so that a mistyped id does not
+ * make a key that every member can write. */
 #define ID_MIN 16
 #define ID_MAX 24
 
@@ -77,29 +77,34 @@ static bool is_letter(char c)
 	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-bool owner_is_possible(struct plain_text name)
+bool key_resembles_owned(struct plain_text key)
 {
-	for (size_t i = strlen(OWNER_PREFIX); i < name.n; i++)
-		if (strchr(OWNER_DIGITS, name.at[i]) == NULL)
-			return false;
-	return name.n == strlen(OWNER_PREFIX) + OWNER_ID_TEXT;
+	size_t skip = topic_file_prefix(key.at, key.n);
+	size_t start = skip + strlen(OWNER_SPACE), n = start;
+	bool has_digit = false;
+
+	if (key.n <= start ||
+	    memcmp(key.at + skip, OWNER_SPACE, start - skip) != 0)
+		return false;
+	while (n < key.n && key.at[n] != '.')
+		has_digit |= is_digit(key.at[n++]);
+	return n < key.n && n - start >= ID_MIN && has_digit;
 }
 
 struct plain_text key_owner(struct plain_text key)
 {
 	size_t skip = topic_file_prefix(key.at, key.n), left = key.n - skip;
 	size_t start = strlen(OWNER_PREFIX), n = start;
-	bool has_digit = false;
 	struct plain_text name;
 
 	if (left <= start || memcmp(key.at + skip, OWNER_PREFIX, start) != 0)
 		return (struct plain_text){ 0 };
 	name.at = key.at + skip;
 	while (n < left && (is_digit(name.at[n]) || is_letter(name.at[n])))
-		has_digit |= is_digit(name.at[n++]);
+		n++;
 	name.n = n;
 	if (n == left || name.at[n] != '.' || n - start < ID_MIN ||
-	    n - start > ID_MAX || (!has_digit && !owner_is_possible(name)))
+	    n - start > ID_MAX)
 		return (struct plain_text){ 0 };
 	return name;
 }

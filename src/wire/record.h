@@ -22,7 +22,10 @@
 #define SEAL_HEAD "\0\0\0\0\0\0\0\0\0\2\0\0\0\0\140$:"
 #define SEAL_HEAD_BYTES (sizeof SEAL_HEAD - 1)
 #define SEAL_BYTES (SEAL_HEAD_BYTES + KEY_BYTES + SIGNATURE_BYTES)
-#define OWNER_PREFIX "seedpeer.owner."
+/* Programs may have keys below OWNER_SPACE from earlier releases, so the name
+ * of an owner has a tag of its own. */
+#define OWNER_SPACE "seedpeer.owner."
+#define OWNER_PREFIX OWNER_SPACE "spk1-"
 #define OWNER_ID_TEXT 20 /* characters of these: */
 #define OWNER_DIGITS "0123456789abcdefghjkmnpqrstvwxyz"
 
@@ -69,8 +72,8 @@ bool record_is_stray(const struct record *r);
 /* Returns the name of the owner, OWNER_PREFIX and an id, in a key or the name
  * of a file. It is empty if the key has none. */
 struct plain_text key_owner(struct plain_text key);
-/* Returns whether some secret could have a name that key_owner has returned. */
-bool owner_is_possible(struct plain_text name);
+/* Returns whether an ordinary key may be an owned one with a mistyped tag. */
+bool key_resembles_owned(struct plain_text key);
 /* Appends a record, whose parts must be within their limits. */
 void record_add(struct buf *b, const struct record *r);
 /* Returns whether both are deletions, or have the same data. */

@@ -144,9 +144,11 @@ def test_an_upgrade_keeps_the_keys_that_only_look_owned(net, released):
     office.put({word: "1", number: "2"})
     till.wait_values({word: "1", number: "2"})
     till.down()
-    till.up(program=PEER).wait_values({word: "1"})
-    kept = json.loads(till.journal.with_name("values.dropped").read_text())
-    assert (kept["key"], kept["data"]) == (number, "2")
+    till.up(program=PEER).wait_values({word: "1", number: "2"})
+    till.succeeds("put", number, "3")
+    entrust(till)
+    till.fails(1, "only its owner", "put", number, "4")
+    till.succeeds("put", word, "5")
 
 
 @only("0.10.0")

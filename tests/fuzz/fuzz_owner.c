@@ -21,7 +21,7 @@ static const char *const keys[] = {
 	OWNED "a",
 	OWNED "b",
 	"file~" OWNED "a",
-	"seedpeer.owner.0123456789abcdef.a",
+	"seedpeer.owner.spk1-0123456789abcdef.a",
 	OWNER_NAME,
 	"file~a",
 	"$file:0123456789abcdef0123456789abcdef",

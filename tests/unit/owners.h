@@ -8,7 +8,7 @@
 
 /* The owner of the test vector in docs/protocol.md, and the prefix of its keys.
  */
-#define OWNER_NAME "seedpeer.owner.v6ps2j3sga1cxg2ckpd4"
+#define OWNER_NAME "seedpeer.owner.spk1-v6ps2j3sga1cxg2ckpd4"
 #define OWNED OWNER_NAME "."
 
 /* Returns the owner whose secret counts up from `first`. */

@@ -38,9 +38,7 @@ bool dropped_take_row(struct values *v, struct value_table *t,
 		return true;
 	doubts_add(&t->doubts, r->key);
 	d->keys++;
-	/* No neighbor can supply a key whose owner cannot exist. */
-	if (is_own_write(v->me->config, r) ||
-	    !owner_is_possible(key_owner(r->key))) {
+	if (is_own_write(v->me->config, r)) {
 		value_format(&d->own, r, true);
 		d->own_keys++;
 	}

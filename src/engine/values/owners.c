@@ -76,6 +76,20 @@ static const struct owner *find(const struct member *me, struct owners *o,
 	return NULL;
 }
 
+/* A machine with secrets also refuses a key whose tag seems to be mistyped,
+ * because every member could change it. */
+static bool needs_secret(const struct member *me, struct owners *o,
+			 struct plain_text key)
+{
+	if (is_owned_key(key))
+		return true;
+	if (!key_resembles_owned(key))
+		return false;
+	if (!o->read)
+		read_owners(me, o);
+	return o->present;
+}
+
 struct value_result values_check_owners(const struct member *me,
 					const char *keys, const char *outcome)
 {
@@ -85,7 +99,8 @@ struct value_result values_check_owners(const struct member *me,
 	while (*keys != '\0' && result.status == VALUE_OK) {
 		struct plain_text key = { keys, strcspn(keys, " ") };
 
-		if (is_owned_key(key) && topic_key_fault(key.at, key.n) == NULL)
+		if (topic_key_fault(key.at, key.n) == NULL &&
+		    needs_secret(me, &o, key))
 			(void)find(me, &o, key, outcome, &result);
 		keys += key.n + (keys[key.n] == ' ');
 	}

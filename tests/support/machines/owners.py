@@ -13,7 +13,7 @@ class Owner:
         self.signer = Signer(hashlib.blake2b(b"seedpeer owner seed 1\n", key=secret,
                                              digest_size=32).digest())
         hashed = digest(["seedpeer owner 1"], self.signer.public)
-        self.name = "seedpeer.owner." + "".join(
+        self.name = "seedpeer.owner.spk1-" + "".join(
             "0123456789abcdefghjkmnpqrstvwxyz"[byte & 31] for byte in hashed[:20])
 
     def seal(self, encoded):

@@ -118,7 +118,7 @@ def test_to_owner_and_doctor_report_the_secrets(net):
     assert check_unusable("no owner's secret: ") == []
     path, names = entrust(host, OFFICE.line, "# next", RIVAL.line), [OFFICE.name, RIVAL.name]
     assert host.run("to", "owner").stdout.decode().splitlines() == names
-    assert names[0] == "seedpeer.owner.v6ps2j3sga1cxg2ckpd4"
+    assert names[0] == "seedpeer.owner.spk1-v6ps2j3sga1cxg2ckpd4"
     assert host.ask("to", "owner") == [{"owner": name} for name in names]
     assert findings() == [("ok", f"daemon {host.port} signs for {name}") for name in names]
     for lines, mode, reason in (([OFFICE.line, KEY], 0o600, "the key of the network"),

@@ -1,7 +1,7 @@
 /* Names of owners, seals, and the records that no table stores. */
 #include "owners.h"
 
-#define ID16 "seedpeer.owner.0123456789abcdef"
+#define ID16 "seedpeer.owner.spk1-0123456789abcdef"
 #define SHADOW "$file:0123456789abcdef0123456789abcdef"
 
 static void assert_hex(const void *bytes, size_t n, const char *expected)
@@ -34,12 +34,12 @@ TEST(a_key_is_owned_if_its_third_word_looks_like_an_id)
 		{ ID16 ".a", ID16 },
 		{ ID16 "ILOUilou.a", ID16 "ILOUilou" },
 		{ ID16 "012345678.a", "" },
-		{ "seedpeer.owner.0123456789abcde.a", "" },
+		{ "seedpeer.owner.spk1-0123456789abcde.a", "" },
 		{ "seedpeer.owner.email", "" },
 		{ "seedpeer.owner.customerservices.a", "" },
 		{ "seedpeer.owner.internationalization.a", "" },
-		{ "seedpeer.owner.abcdefghjkmnpqrstvwx.a",
-		  "seedpeer.owner.abcdefghjkmnpqrstvwx" },
+		{ "seedpeer.owner.abcdefghjkmnpqrstvwx.a", "" },
+		{ "seedpeer.owner.0123456789abcdef0123.a", "" },
 		{ "seedpeer.owner..a", "" },
 		{ "seedpeer.owner.", "" },
 		{ OWNER_NAME, "" },
@@ -75,9 +75,10 @@ TEST(an_owner_has_only_the_keys_with_exactly_its_name)
 	assert_false(owner_has(&o.name, text_of(OWNER_NAME)));
 	assert_false(owner_has(&o.name, text_of(OWNER_NAME "0.a")));
 	assert_false(owner_has(
-		&o.name, text_of("seedpeer.owner.v6ps2j3sga1cxg2ckpd.a")));
+		&o.name, text_of("seedpeer.owner.spk1-v6ps2j3sga1cxg2ckpd.a")));
 	assert_false(owner_has(
-		&o.name, text_of("seedpeer.owner.V6ps2j3sga1cxg2ckpd4.a")));
+		&o.name,
+		text_of("seedpeer.owner.spk1-V6ps2j3sga1cxg2ckpd4.a")));
 }
 
 /* The expected values were computed with another implementation. */
@@ -94,16 +95,16 @@ TEST(the_name_and_the_seal_match_the_test_vector)
 	record_add(&b, &r);
 	r = first_record(bytes_of(&b));
 	assert_hex(hash_of(b.data, b.len).b, HASH_BYTES,
-		   "68c2fd2ccd77da485fe2065f677ec887");
+		   "061a26e039b0483ce2ae2ad487c46ac6");
 	owner_seal(&o, &r, &seal);
 	assert_hex(seal.data, seal.len,
 		   "000000000000000000020000000060243a"
 		   "391e1cc7f2f8a4c9fba4fab15e567ffc"
 		   "e2d9f1be1bb43a01459686b545e5f7a5"
-		   "01dc5600c4e7b3416758fdd03bd55081"
-		   "4927399db9b7bdf9bc12eac69ca76293"
-		   "3a2e599e7bc3261267be4e6673750a92"
-		   "922bc20a969798b663e644fd0c53230d");
+		   "b78eafbed1e4fa67b5bc646025de8ae7"
+		   "5022c25c10aaf664559c68b0c648ad67"
+		   "574ccf1beb2e05430b6169f9eb6cbffc"
+		   "7fac9dd4b35b0b97f06094dc84c33006");
 	buf_free(&b);
 	buf_free(&seal);
 }
