@@ -258,9 +258,6 @@ EXPECTED["0.10.0"] = dict.fromkeys((
     "[ask_as_another_user]",
     "test_concurrent_calls.py::test_async_queries_wait_for_their_turn_and_for_a_place",
 ), "it expects the daemon to refuse a 65th query of another name, which now has a place")
-for version in "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0":
-    EXPECTED[version]["test_values.py::test_a_full_table_refuses_only_growth"] = (
-        "it rejects the new metric values_unknown")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.

@@ -53,7 +53,7 @@ def test_behind_a_released_daemon_a_key_is_unknown_until_its_signature_arrives(n
     office.down()
     old.put({GIN: "0"})
     till = new_host(net, "till")
-    till.wait_status(values_unknown=2)
+    till.wait_status(unknown_values=2)
     check_unknown(till, "get", TEA)
     till.fails(1, "no such value", "get", JAM)
     assert till.succeeds("get", JAM, "--default", "9").stdout == b"9"
@@ -65,7 +65,7 @@ def test_behind_a_released_daemon_a_key_is_unknown_until_its_signature_arrives(n
     till.restart()
     check_unknown(till, "get", TEA, "--default", "9")
     office.up()
-    till.wait_status(values_unknown=0)
+    till.wait_status(unknown_values=0)
     assert till.values() == {TEA: "3"} and "unsigned" not in notes(till)
     wait_until(lambda: not till.journal.with_name("values.unknown").exists())
     old.up(program=str(released / "bin/peer")).put({GIN: "1", "last": "1"})
@@ -161,7 +161,7 @@ def test_each_upgrade_of_a_lone_machine_without_a_name_adds_to_its_dropped_write
         host.up(program=PEER).process.wait_log("1 of them may exist nowhere else")
     lines = host.journal.with_name("values.dropped").read_text().splitlines()
     assert [json.loads(line)["key"] for line in lines] == [TEA, GIN]
-    host.wait_status(values_unknown=0)
+    host.wait_status(unknown_values=0)
 
 
 @only("0.10.0")
@@ -177,7 +177,7 @@ def test_signatures_survive_a_downgrade_that_rewrites_their_rows(net, released):
     host.down()
     host.up(program=PEER)
     new_host(net, "till").wait_values({TEA: "3"})
-    assert host.status()["values_unknown"] == 0 and host.set_aside() == []
+    assert host.status()["unknown_values"] == 0 and host.set_aside() == []
 
 
 @only("0.10.0")
