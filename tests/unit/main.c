@@ -46,7 +46,8 @@ int main(int argc, char **argv)
 	for (int i = 1; i < argc; i++)
 		if (!skip_named(argv[i]))
 			return 2;
-	if (crypto_init() != ERR_OK)
+	/* The checks of modes differ in a pod. */
+	if (unsetenv("KUBERNETES_SERVICE_HOST") != 0 || crypto_init() != ERR_OK)
 		return 1;
 	return cmocka_run_group_tests(tests, before, after);
 }

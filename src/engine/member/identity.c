@@ -35,12 +35,24 @@ static const char *path_of(const struct config *c, char path[PATH_SIZE])
 	return path;
 }
 
-bool identity_is_readable(const struct config *c)
+static enum err read_file(const struct config *c, struct keyring *ring,
+			  struct buf *why)
 {
 	char path[PATH_SIZE];
+	enum err e;
+
+	errno = 0;
+	e = keys_read(path_of(c, path), ring, why);
+	if (e != ERR_OK && errno == EACCES)
+		buf_str(why, "; chown -R the state_dir to the daemon's user");
+	return e;
+}
+
+bool identity_is_readable(const struct config *c)
+{
 	struct buf why = { 0 };
 	struct keyring ring;
-	enum err e = keys_read(path_of(c, path), &ring, &why);
+	enum err e = read_file(c, &ring, &why);
 
 	keyring_wipe(&ring);
 	buf_free(&why);
@@ -52,7 +64,6 @@ bool identity_is_readable(const struct config *c)
 static enum err read_signer(struct member *me, struct buf *why)
 {
 	struct signer *signer = malloc(sizeof *signer);
-	char path[PATH_SIZE];
 	struct keyring ring;
 	enum err e = ERR_OK;
 
@@ -63,7 +74,7 @@ static enum err read_signer(struct member *me, struct buf *why)
 	if (me->state != NULL && !state_has(me->state, FILE_NAME))
 		e = make_file(me->state, why);
 	if (e == ERR_OK)
-		e = keys_read(path_of(me->config, path), &ring, why);
+		e = read_file(me->config, &ring, why);
 	if (e != ERR_OK) {
 		free(signer);
 		return e;
@@ -136,7 +147,7 @@ enum err identity_check(const struct profile *o, struct buf *why)
 	path_of(o->config, path);
 	if (e != ERR_OK || (lstat(path, &st) != 0 && errno == ENOENT))
 		return e;
-	e = keys_read(path, &ring, why);
+	e = read_file(o->config, &ring, why);
 	if (e == ERR_OK)
 		keyring_wipe(&ring);
 	return e;

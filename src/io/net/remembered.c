@@ -1,6 +1,7 @@
 #include "io/net/remembered.h"
 
 #include "io/os/files.h"
+#include "io/os/modes.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -102,7 +103,7 @@ static struct addresses read_file(const char *folder, const char *host,
 	if (make_path(folder, host, path))
 		fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (fd >= 0 && fstat(fd, st) == 0 && S_ISREG(st->st_mode) &&
-	    (st->st_mode & (S_IWGRP | S_IWOTH)) == 0 &&
+	    (modes_judged(st) & (S_IWGRP | S_IWOTH)) == 0 &&
 	    (st->st_uid == geteuid() ||
 	     directory_is_exclusive(folder, st->st_uid)))
 		(void)!read(fd, text, sizeof text - 1);

@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "io/os/clofork.h"
+#include "io/os/modes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -226,26 +227,24 @@ static int make(const char *path)
 	return error == 0 ? 0 : -1;
 }
 
-/* Why it will not do, or NULL. A directory that is shared on purpose, as /tmp
- * and /var/log are, must stay so: then the cure is another one. */
-static const char *fault(int fd)
+/* Returns why the directory will not do, or NULL. If it could not be opened,
+ * fd is -1; the cause may be that it belongs to another user. */
+static const char *fault(int fd, const char *path)
 {
+	char real[PATH_MAX];
+	int error = errno;
 	struct stat st;
-	bool shared;
 
-	if (fd < 0 || fstat(fd, &st) != 0)
+	if (fd >= 0 && fstat(fd, &st) != 0)
 		return strerror(errno);
-	if (st.st_uid != geteuid())
-		return "belongs to another user; specify a new directory, "
-		       "which will be created";
-	shared = (st.st_mode & (S_ISVTX | S_ISGID)) != 0 ||
-		 st.st_gid != getegid();
-	if ((st.st_mode & 022) != 0)
-		return shared ? "is shared and writable by other users; "
-				"specify a new subdirectory, which will be "
-				"created with mode 700"
-			      : "is writable by other users; chmod 700 it";
-	return NULL;
+	if (fd < 0 &&
+	    (error != EACCES || stat(path, &st) != 0 || st.st_uid == geteuid()))
+		return strerror(error);
+	if (st.st_uid == geteuid() || realpath(path, real) == NULL)
+		*real = '\0';
+	errno = error;
+	return modes_directory_fault(&st, modes_judged(&st), real, geteuid(),
+				     getegid());
 }
 
 enum err directory_open(const char *path, int *fd, struct buf *why)
@@ -255,7 +254,7 @@ enum err directory_open(const char *path, int *fd, struct buf *why)
 
 	if (make(path) == 0)
 		dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	wrong = fault(dir);
+	wrong = fault(dir, path);
 	if (wrong == NULL) {
 		*fd = dir;
 		return ERR_OK;
@@ -290,7 +289,7 @@ enum err directory_check(const char *path, struct buf *why)
 
 	if (dir < 0 && errno == ENOENT && directory_would_do(path))
 		return ERR_OK;
-	wrong = fault(dir);
+	wrong = fault(dir, path);
 	if (wrong == NULL && !directory_would_do(path))
 		wrong = strerror(errno); /* a disk that is read-only */
 	files_close(dir);
@@ -307,7 +306,7 @@ static bool is_exclusive(uid_t uid, const char *directory)
 		if (lstat(at, &st) != 0 || (st.st_uid != 0 && st.st_uid != uid))
 			return false;
 		if (S_ISDIR(st.st_mode) &&
-		    (st.st_mode & (S_IWGRP | S_IWOTH)) != 0 &&
+		    (modes_judged(&st) & (S_IWGRP | S_IWOTH)) != 0 &&
 		    !((st.st_mode & S_ISVTX) != 0 && step_is_roots))
 			return false;
 		if (strcmp(at, "/") == 0 || strcmp(at, "//") == 0 ||

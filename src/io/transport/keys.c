@@ -5,6 +5,7 @@
 #include "io/os/exits.h"
 #include "io/os/files.h"
 #include "io/os/guest.h"
+#include "io/os/modes.h"
 #include "io/os/thread.h"
 
 #include <errno.h>
@@ -110,9 +111,9 @@ enum err keys_check_private(int fd, const char *path, struct buf *why)
 	if (st.st_uid != geteuid() && st.st_uid != 0 && !guarded)
 		return files_explain(
 			why, path,
-			"belongs to another user; it must belong to the "
-			"user who runs this program");
-	if ((st.st_mode & (guarded ? 022 : 077)) != 0) {
+			"belongs to another user; run this program as that "
+			"user, or chown it to this one");
+	if ((modes_judged(&st) & (guarded ? 022 : 077)) != 0) {
 		buf_visible(why, path, strlen(path));
 		buf_fmt(why,
 			": others may read or write it (mode %04o); "

@@ -195,6 +195,23 @@ static bool learn(struct doctor *d, const struct addr *you)
 	return false;
 }
 
+bool doctor_defers(const struct addr *bound, const struct addr *self,
+		   const struct addr *daemon)
+{
+	return !addr_is_none(daemon) && addr_is_loopback(bound) &&
+	       (addr_is_loopback(self) || addr_same_host(self, daemon));
+}
+
+/* From here on, the seeds' lists show whether they reach this machine. */
+static void defer_to_daemon(struct doctor *d)
+{
+	close_ear(d);
+	d->findings.daemon = d->findings.candidate;
+	findings_add(&d->findings, FINDING_NOTE, "listen", NULL,
+		     "checking the daemon's address instead, %s",
+		     addr_text(&d->findings.daemon).s);
+}
+
 /* --- the seeds --------------------------------------------------------- */
 
 static enum err ask(struct doctor *d, size_t seed, const struct message *m,
@@ -301,6 +318,9 @@ static enum err join(struct doctor *d, size_t seed, struct msg_peer_list *said)
 		leave(d, seed, &said->lease);
 	else if (learn(d, &said->you))
 		return join(d, seed, said);
+	else if (doctor_defers(&d->bound, &d->self.addr,
+			       &d->findings.candidate))
+		defer_to_daemon(d);
 	return ERR_OK;
 }
 

@@ -36,7 +36,9 @@ struct findings {
 	size_t wrong;
 	struct addr
 		daemon; /* as advertised by the one that has [peer] listen */
-	uint64_t incarnation; /* of that daemon */
+	/* A daemon that may have got its address as an option. */
+	struct addr candidate;
+	uint64_t incarnation; /* of either daemon */
 	int64_t started_ms;   /* its start, by clock_ms */
 	struct buf out;
 };
@@ -46,6 +48,11 @@ void findings_add(struct findings *f, enum finding kind, const char *about,
 		  const char *cure, const char *fmt, ...) PRINTF_LIKE(5, 6);
 /* All of it on stdout; returns the exit status. */
 int findings_print(struct findings *f);
+
+/* Returns whether to check the daemon's address instead, after a seed could not
+ * dial the doctor, which listens at `bound` and advertises `self`. Pure. */
+bool doctor_defers(const struct addr *bound, const struct addr *self,
+		   const struct addr *daemon);
 
 /* Prints what it found, with the cure; returns the exit status. */
 int doctor_run(const struct options *o);

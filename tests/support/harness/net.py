@@ -166,7 +166,7 @@ def text_from_now(path):
 def environment(more=None):
     """Ours without the variables that would configure a daemon, and `more`."""
     out = {k: v for k, v in os.environ.items()
-           if not k.startswith(("SEEDPEER_", "SUDO_", "PYTHONUNBUFFERED"))}
+           if not k.startswith(("SEEDPEER_", "SUDO_", "PYTHONUNBUFFERED", "KUBERNETES_"))}
     return {**out, **(more or {})}
 
 

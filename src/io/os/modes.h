@@ -1,0 +1,19 @@
+/* Judges the owners and modes of private files and directories. Any thread. */
+#ifndef IO_MODES_H
+#define IO_MODES_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+/* Returns the mode without the bits that Kubernetes adds for a pod's fsGroup at
+ * each mount. If only some of them are set, it returns the mode as is. Pure. */
+mode_t modes_without_fs_group(const struct stat *st);
+/* Returns the mode that checks should judge: the above in a pod that has the
+ * file's group, and otherwise the file's own. */
+mode_t modes_judged(const struct stat *st);
+/* Returns why the directory is not private to the user, with advice; or NULL.
+ * `mode` is from modes_judged, and `path` is canonical or empty. Pure. */
+const char *modes_directory_fault(const struct stat *st, mode_t mode,
+				  const char *path, uid_t user, gid_t group);
+
+#endif
