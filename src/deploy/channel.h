@@ -4,6 +4,7 @@
 #ifndef DEPLOY_CHANNEL_H
 #define DEPLOY_CHANNEL_H
 
+#include "deploy/pure/boots.h"
 #include "deploy/pure/decide.h"
 #include "deploy/pure/question.h"
 #include "deploy/pure/report.h"
@@ -31,6 +32,8 @@ struct reply {
 	struct result result;
 	uint64_t attempted; /* with REPLY_TARGET: the serial last tried */
 	int64_t review_ms;  /* when a rollback may have changed a result */
+	struct mark mark;   /* of the state */
+	bool reboots;       /* after an installation, if claims.gone_back */
 };
 
 enum { KEEPER_REPORT, KEEPER_ASK };
@@ -41,11 +44,13 @@ struct keeper_request {
 	uint64_t refusals;         /* changes when a seed refuses the key */
 	char text[REPORT_MAX + 1]; /* any machine's report; the daemon's run */
 	char name[ABOUT_NAME_MAX + 1]; /* of the daemon */
+	bool forgets; /* the folder of the configuration does */
 };
 
 struct keeper_reply {
 	unsigned epoch; /* changes when the keeper needs all reports again */
 	char report[REPORT_MAX + 1]; /* of this machine; empty for none */
+	struct mark mark;            /* of the folder of the configuration */
 };
 
 /* Creates a pair of sockets. The first is for the root process, whose calls on

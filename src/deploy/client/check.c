@@ -299,6 +299,18 @@ static bool print_machine(const struct check *c, size_t i,
 	return fine;
 }
 
+static void print_remarks(const struct fleet *f, const struct machine *m)
+{
+	const char *name = m->about.name;
+	const char *folders =
+		listing_find(&f->values, key_below(KEY_FORGETS, name).text);
+
+	if (m->installing)
+		SAY("%s is installing a release", name);
+	if (folders != NULL)
+		SAY("%s forgets the changes to %s at each boot", name, folders);
+}
+
 /* Prints the problems, and returns the number of machines without one. */
 static size_t print_all(const struct check *c)
 {
@@ -321,9 +333,7 @@ static size_t print_all(const struct check *c)
 	listing_free(&answers);
 	fflush(stdout);
 	for (size_t i = 0; i < f->count; i++)
-		if (f->machines[i].installing)
-			SAY("%s is installing a release",
-			    f->machines[i].about.name);
+		print_remarks(f, &f->machines[i]);
 	SAY("%zu of %zu machines are fine", fine, f->count);
 	return fine;
 }
@@ -333,7 +343,8 @@ int command_check(const struct arguments *a)
 	static struct check c;
 	struct fleet *f = &c.k.fleet;
 	int status = ask_open(&c.k, a, LANE_CHECK,
-			      " " KEY_RELEASE "> " KEY_RESULT "> " KEY_HAD ">");
+			      " " KEY_RELEASE "> " KEY_RESULT "> " KEY_HAD
+			      "> " KEY_FORGETS "*");
 	int64_t deadline_ms = clock_ms() + a->wait_ms;
 	seedpeer_task *seeds = NULL;
 

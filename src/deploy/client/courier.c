@@ -1,6 +1,7 @@
 #include "deploy/client/courier.h"
 
 #include "deploy/channel.h"
+#include "deploy/client/history.h"
 #include "deploy/client/progress.h"
 #include "deploy/client/reporter.h"
 #include "deploy/client/session.h"
@@ -12,6 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define FORGOTTEN                                                           \
+	"agent: interrupted by too many reboots of a machine that forgets " \
+	"its state"
 #define INSPECTION_MS 3600000
 #define FETCH_SLICE_MS 2000 /* then the daemon fetches in the background */
 
@@ -19,27 +23,30 @@
 struct report {
 	char name[TARGET_NAME_MAX + 1];
 	struct result result;
+	bool tried;   /* its last try has ended, without a reboot */
+	bool reboots; /* it has ended with one */
 	struct report *next;
 };
 
 struct courier {
 	int channel;
 	struct session s;
-	char patterns[1024];
+	char patterns[sizeof(struct patterns)];
 	struct listing values;
 	struct report *reports;
 	struct reporter reporter;
 	struct offer *offers, *chosen;
 	struct key content; /* of the chosen offer */
 	struct claims claims;
+	struct history history;
 	struct backoff publication;
 	bool wrote; /* in the last publication, so another must follow */
 	int64_t wake_ms, inspection_ms, slice_end_ms;
 };
 
-/* Returns the result for a target. A new one begins as `stored`, with the
+/* Returns the report for a target. A new one begins as `stored`, with the
  * refusal that an earlier run has published: the root process stores none. */
-static struct result *result_for(struct courier *c, const char *name,
+static struct report *report_for(struct courier *c, const char *name,
 				 const struct result *stored)
 {
 	struct result published;
@@ -47,7 +54,7 @@ static struct result *result_for(struct courier *c, const char *name,
 
 	for (r = c->reports; r != NULL; r = r->next)
 		if (strcmp(r->name, name) == 0)
-			return &r->result;
+			return r;
 	r = allocated(malloc(sizeof *r));
 	*r = (struct report){ .result = *stored, .next = c->reports };
 	FORMAT(r->name, "%s", name);
@@ -59,7 +66,13 @@ static struct result *result_for(struct courier *c, const char *name,
 	if (*stored->error == '\0' && published.serial == stored->serial)
 		result_fail(&r->result, published.failed_serial,
 			    published.error, published.blame);
-	return &r->result;
+	return r;
+}
+
+static struct result *result_for(struct courier *c, const char *name,
+				 const struct result *stored)
+{
+	return &report_for(c, name, stored)->result;
 }
 
 /* Takes an inspected result, unless that would hide the refusal of a release
@@ -148,6 +161,30 @@ static bool note_loss(struct courier *c, const struct report *r)
 	       correct(c, key_of_had(r->name, name), old.version);
 }
 
+/* Deletes the count of tries once the last has ended, or the state lasts. A
+ * release may have restarted the agent, so its installation counts as an end.
+ */
+static bool clear_tries(struct courier *c, const struct report *r)
+{
+	struct key key = key_of_tries(r->name, c->s.self.about.name);
+	bool over = r->tried || c->history.boots.counts[FOLDER_STATE] == 1 ||
+		    boots_tries(listing_find(&c->values, key.text),
+				r->result.serial) > 0;
+
+	return !over || r->reboots || correct(c, key, "");
+}
+
+static bool publish_boots(struct courier *c)
+{
+	const struct history *h = &c->history;
+	const char *name = c->s.self.about.name;
+
+	c->reporter.forgets = h->boots.counts[FOLDER_CONFIG] >= BOOTS_FORGETFUL;
+	return *h->boots.text == '\0' ||
+	       (correct(c, key_below(KEY_BOOTS, name), h->boots.text) &&
+		correct(c, key_below(KEY_FORGETS, name), h->forgotten));
+}
+
 /* Corrects the results, and only then vouches for them with the agent's key.
  * It backs off, because a machine of the same name would answer each write. */
 static void publish(struct courier *c)
@@ -156,6 +193,8 @@ static void publish(struct courier *c)
 	bool ok = true;
 
 	c->wrote = false;
+	if (!publish_boots(c))
+		session_warn(&c->s);
 	/* A push deletes the progress to ask for it. */
 	if (!progress_is_current(&c->values, &c->s.self))
 		report_progress(c, c->chosen != NULL ? c->chosen->fetched : 0);
@@ -165,7 +204,7 @@ static void publish(struct courier *c)
 
 		FORMAT(r->result.run, "%s", c->s.self.since);
 		text = result_encode(&r->result);
-		ok = note_loss(c, r) &&
+		ok = note_loss(c, r) && clear_tries(c, r) &&
 		     correct(c, key_of_machine(r->name, name),
 			     empty ? "" : text);
 		free(text);
@@ -194,6 +233,8 @@ static void update_offers(struct courier *c)
 			continue;
 		o = allocated(malloc(sizeof *o));
 		*o = (struct offer){ r, .outcome = OUTCOME_ACCEPTED };
+		o->missed = trial == NULL &&
+			    offer_is_missed(&c->history.arrival, r.serial);
 		for (const struct offer *k = old; k != NULL; k = k->next)
 			if (strcmp(k->release.text, r.text) == 0)
 				*o = *k;
@@ -232,7 +273,45 @@ static bool announce(struct courier *c)
 	return false;
 }
 
-/* Has the root process install an accepted release, if its content is here. */
+/* Has the root process install a release. A state that goes back at each boot
+ * loses its count of interruptions, so the network then keeps one. */
+static bool install(struct courier *c, const struct release *r,
+		    struct reply *reply)
+{
+	struct report *report = report_for(c, r->name, &reply->result);
+	struct key key = key_of_tries(r->name, c->s.self.about.name), value;
+	uint64_t boots, number;
+
+	/* The release may reboot before a neighbor is found. */
+	if (network_list(c->s.peer, c->patterns, &c->values) &&
+	    history_count(&c->history, &c->values, COUNT_NOW) &&
+	    !publish_boots(c))
+		session_warn(&c->s);
+	boots = c->history.boots.counts[FOLDER_STATE];
+	number = boots_next_try(
+		report->tried ? NULL : listing_find(&c->values, key.text),
+		r->serial, boots);
+	c->claims.gone_back = boots > 1;
+	if (boots >= BOOTS_FORGETFUL && number > INTERRUPTIONS_MAX) {
+		reply->outcome = OUTCOME_FINAL;
+		reply->result = report->result;
+		result_fail(&reply->result, r->serial, FORGOTTEN,
+			    BLAME_RELEASE);
+		SAY("%s: " FORGOTTEN, r->name);
+		return true;
+	}
+	FORMAT(value.text, "%" PRIu64 " %" PRIu64, number, r->serial);
+	if (c->claims.gone_back && !correct(c, key, value.text))
+		session_warn(&c->s);
+	report->tried = false;
+	if (!request(c, REQUEST_INSTALL, r->text, reply))
+		return false;
+	report->reboots = reply->reboots;
+	report->tried = !reply->reboots;
+	return true;
+}
+
+/* Installs an accepted release, if its content is here. */
 static bool deliver(struct courier *c, const struct release *r,
 		    struct reply *reply)
 {
@@ -241,8 +320,7 @@ static bool deliver(struct courier *c, const struct release *r,
 	if (r->content.size == 0 ||
 	    network_ok(
 		    seedpeer_fetch(c->s.peer, c->content.text, watch_fetch, c)))
-		return announce(c) &&
-		       request(c, REQUEST_INSTALL, r->text, reply);
+		return announce(c) && install(c, r, reply);
 	if (errno == ENOSPC || errno == ENOTSUP) {
 		reply->outcome = OUTCOME_FAILED;
 		reply->result = *result_for(c, r->name, &reply->result);
@@ -264,10 +342,11 @@ static void try_offer(struct courier *c, struct offer *o)
 	struct reply reply;
 
 	c->publication = (struct backoff){ 0 };
-	c->claims = (struct claims){ .backlog = offer_backlog(c->offers) };
+	c->claims = (struct claims){ .backlog = offer_backlog(c->offers),
+				     .missed = o->missed };
 	if ((int64_t)(r->serial / 1000) > clock_wall_ms() + CLOCK_SLACK_MS)
 		c->claims.behind_ms =
-			network_figure(c->s.peer, "clock_behind_ms");
+			network_figure(c->s.peer, "status", "clock_behind_ms");
 	if (!request(c, REQUEST_ADMIT, r->text, &reply) ||
 	    (reply.outcome == OUTCOME_ACCEPTED && !deliver(c, r, &reply)))
 		return;
@@ -280,6 +359,8 @@ static void try_offer(struct courier *c, struct offer *o)
 			    reply.result.blame);
 		SAY("%s: %s", r->name, reply.result.error);
 	}
+	if (reply.outcome == OUTCOME_DEFERRED && o->outcome != OUTCOME_DEFERRED)
+		SAY("%s: its path is missing; waiting for its disk", r->name);
 	offer_note(o, reply.outcome, c->offers, clock_ms());
 }
 
@@ -307,12 +388,17 @@ static bool inspect(struct courier *c)
 }
 
 /* Publishes what is known, and then tries at most one release. */
-static bool work(struct courier *c)
+static bool work(struct courier *c, bool last)
 {
 	bool due;
 
 	if (!network_list(c->s.peer, c->patterns, &c->values) || !inspect(c))
 		return false;
+	c->history.marks[FOLDER_CONFIG] = c->reporter.last.mark;
+	history_look(&c->history, &c->values);
+	if (history_count(&c->history, &c->values,
+			  last ? COUNT_LINKED : COUNT_SETTLED))
+		c->publication = (struct backoff){ 0 };
 	update_offers(c);
 	c->chosen = offer_choose(c->offers, clock_ms());
 	c->wake_ms = c->chosen != NULL ? c->chosen->retry.due_ms : INT64_MAX;
@@ -321,6 +407,7 @@ static bool work(struct courier *c)
 	if (due || clock_ms() >= c->publication.due_ms)
 		publish(c);
 	c->wake_ms = MIN(c->wake_ms, c->inspection_ms);
+	c->wake_ms = MIN(c->wake_ms, history_due_ms(&c->history));
 	if (c->wrote)
 		c->wake_ms = MIN(c->wake_ms, c->publication.due_ms);
 	if (due && !session_is_stopping(&c->s, 0))
@@ -387,7 +474,8 @@ static bool serve(void *courier)
 		if (ok && !last &&
 		    !reporter_work(&c->reporter, c->s.peer, &now))
 			session_warn(&c->s);
-		if (!ok || ((last || clock_ms() >= c->wake_ms) && !work(c))) {
+		if (!ok ||
+		    ((last || clock_ms() >= c->wake_ms) && !work(c, last))) {
 			session_warn(&c->s);
 			c->wake_ms = clock_ms() + SESSION_TICK_MS;
 		}
@@ -416,16 +504,17 @@ bool courier_probe(const char *config, bool indirect)
 	return ok;
 }
 
-void courier_run(int channel, int keeper, const char *config)
+void courier_run(int channel, int keeper, const char *config, const char *state)
 {
 	static struct courier c;
-	struct reply ready;
+	struct reply ready = { 0 };
 
 	c.channel = channel;
 	c.s = (struct session){ config, .channels = { channel, keeper } };
 	/* The root process answers once it has recovered, which may restore the
 	 * configuration. */
 	request(&c, REQUEST_ADMIT, "", &ready);
+	c.history = (struct history){ &c.s, state, .marks = { ready.mark } };
 	reporter_start(&c.reporter, keeper);
 	session_run(&c.s, serve, &c);
 }

@@ -9,6 +9,7 @@
  * `indirect` first makes the daemon use the relay. */
 bool courier_probe(const char *config, bool indirect);
 /* Works until the root process or the keeper closes its channel. */
-void courier_run(int channel, int keeper, const char *config);
+void courier_run(int channel, int keeper, const char *config,
+		 const char *state);
 
 #endif

@@ -58,6 +58,11 @@ struct key key_of_had(const char *target, const char *machine)
 	return key_within(KEY_HAD, target, machine);
 }
 
+struct key key_of_tries(const char *target, const char *machine)
+{
+	return key_within(KEY_TRIES, target, machine);
+}
+
 struct key key_of_asker(const char *machine)
 {
 	struct key key;
@@ -84,9 +89,10 @@ struct patterns patterns_of_agent(const char *machine)
 {
 	struct patterns p;
 
-	FORMAT(p.text, "%s %s %s %s",
+	FORMAT(p.text, "%s %s %s %s %s",
 	       key_below("seedpeer.deploy.*.", machine).text,
 	       key_of_machine("*", machine).text, key_of_had("*", machine).text,
+	       key_of_tries("*", machine).text,
 	       key_of_answer("*.*", machine).text);
 	return p;
 }
@@ -223,10 +229,10 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 	return true;
 }
 
-uint64_t network_figure(seedpeer *p, const char *name)
+uint64_t network_figure(seedpeer *p, const char *command, const char *name)
 {
 	char *text = NULL;
-	uint64_t number = seedpeer_ask(p, "status", &text) == 0
+	uint64_t number = seedpeer_ask(p, command, &text) == 0
 				  ? answer_field(text, name).number
 				  : 0;
 

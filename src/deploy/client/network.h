@@ -16,6 +16,9 @@
 #define KEY_PROGRESS "seedpeer.deploy.progress."    /* MACHINE */
 #define KEY_READY "seedpeer.deploy.ready."          /* MACHINE */
 #define KEY_HAD "seedpeer.deploy.had."              /* NAME.MACHINE */
+#define KEY_BOOTS "seedpeer.deploy.boots."          /* MACHINE */
+#define KEY_FORGETS "seedpeer.deploy.forgets."      /* MACHINE */
+#define KEY_TRIES "seedpeer.deploy.tries."          /* NAME.MACHINE */
 #define KEY_QUESTION "seedpeer.deploy.question."    /* LANE */
 #define KEY_ANSWER "seedpeer.deploy.answer."        /* LANE.MACHINE */
 /* A lane is the asker, a dot, one of these words, and its number. */
@@ -30,7 +33,7 @@ struct key {
 };
 
 struct patterns {
-	char text[4 * sizeof(struct key)];
+	char text[5 * sizeof(struct key)];
 };
 
 /* A copy of some values, sorted by key, with serials in numeric order. */
@@ -49,6 +52,7 @@ struct key key_of_machine(const char *target, const char *machine);
 /* Returns the key of the machine below a prefix such as KEY_REPORT. */
 struct key key_below(const char *prefix, const char *machine);
 struct key key_of_had(const char *target, const char *machine);
+struct key key_of_tries(const char *target, const char *machine);
 /* Returns the first word of the machine's lanes: a short hash of its name. */
 struct key key_of_asker(const char *machine);
 struct key key_of_question(const char *lane);
@@ -71,8 +75,9 @@ bool network_await(seedpeer_task *task, int timeout_ms, char **json);
  * caller frees them. */
 bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 		      struct machine **machines, size_t *count);
-/* Returns a number of the daemon's `status`, or 0. */
-uint64_t network_figure(seedpeer *p, const char *name);
+/* Returns a number of the daemon's `status`, or 0. That asks the seeds, unless
+ * the command is "status local". */
+uint64_t network_figure(seedpeer *p, const char *command, const char *name);
 
 /* Returns the value of the key, or NULL. */
 const char *listing_find(const struct listing *l, const char *key);

@@ -70,7 +70,7 @@ static bool check_unused(const struct push *p)
  * release and then refuse newer ones; the others would install it too late. */
 static bool check_clock(const struct push *p)
 {
-	uint64_t ms = network_figure(p->fleet.peer, "clock_ahead_ms");
+	uint64_t ms = network_figure(p->fleet.peer, "status", "clock_ahead_ms");
 
 	return ms <= CLOCK_SLACK_MS ||
 	       FAIL("this clock is %" PRIu64

@@ -9,7 +9,7 @@
 static bool tell(const struct reporter *r, uint8_t kind, const char *text,
 		 const char *name)
 {
-	struct keeper_request q = { kind, r->refusals, "", "" };
+	struct keeper_request q = { kind, r->refusals, "", "", r->forgets };
 
 	FORMAT(q.text, "%s", text);
 	FORMAT(q.name, "%s", name);

@@ -47,6 +47,13 @@ enum outcome decide_admission(const struct release *r,
 	return OUTCOME_ACCEPTED;
 }
 
+bool decide_awaits_disk(const struct record *r, bool missed, bool exists,
+			int64_t up_ms)
+{
+	return missed && !exists && up_ms < DISK_WAIT_MS &&
+	       r->installed.release.content.size > 0;
+}
+
 bool decide_disk_fault(int error)
 {
 	return error == ENOSPC || error == EDQUOT || error == EROFS ||
@@ -176,7 +183,7 @@ bool decide_second_chance(const struct record *failed, uint64_t changed_serial)
 bool decide_retry(enum outcome outcome, bool stable)
 {
 	return outcome == OUTCOME_REFUSED || outcome == OUTCOME_ACCEPTED ||
-	       outcome == OUTCOME_POSTPONED ||
+	       outcome == OUTCOME_POSTPONED || outcome == OUTCOME_DEFERRED ||
 	       (outcome == OUTCOME_FAILED && stable);
 }
 

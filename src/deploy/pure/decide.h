@@ -5,6 +5,7 @@
 #include "deploy/pure/record.h"
 
 #define CLOCK_SLACK_MS 600000
+#define DISK_WAIT_MS 120000
 #define INTERRUPTIONS_MAX 3
 #define PAUSE_MIN_MS 1000
 #define PAUSE_MAX_MS 3600000
@@ -19,14 +20,17 @@ enum outcome {
 	OUTCOME_OUTDATED, /* not newer than the installed release */
 	OUTCOME_INSTALLED,
 	OUTCOME_POSTPONED, /* until the line is back */
+	OUTCOME_DEFERRED,  /* until its disk is mounted */
 };
 
 /* Facts about the network that the unprivileged courier reports, because the
  * root process has no network access. They cannot be verified. A false one can
- * only make the agent try a correctly signed release early, or again. */
+ * only make the agent try a correctly signed release early, late, or again. */
 struct claims {
 	uint64_t behind_ms; /* of this clock, compared with its neighbors */
 	uint64_t backlog;   /* the newest stable serial for this machine */
+	bool missed;        /* the release was pushed before this boot */
+	bool gone_back;     /* the state has, since the previous boot */
 };
 
 /* The inputs of decide_admission. The root process reads them from its own
@@ -45,6 +49,10 @@ struct evidence {
 enum outcome decide_admission(const struct release *r,
 			      const struct record *record,
 			      const struct evidence *e, uint64_t *blame);
+/* Returns whether a release waits for a disk that may not be mounted yet.
+ * `exists`: the installed path does. `up_ms`: since the agent's start. */
+bool decide_awaits_disk(const struct record *r, bool missed, bool exists,
+			int64_t up_ms);
 /* Returns whether this errno means that a disk is full or failing. */
 bool decide_disk_fault(int error);
 /* The same for a step's output: only the step knows all the disks that it uses,

@@ -212,7 +212,10 @@ static void doubt_machine(const struct survey *s, const struct notice *n,
 			name);
 	else if (*n->signature != '\0' && survey_report(s, name, &r) &&
 		 !report_trusts(&r, n->signature))
-		buf_fmt(doubts, "%s does not list this signer under *\n", name);
+		buf_fmt(doubts, "%s does not list this signer under *%s\n",
+			name,
+			r.forgets ? " in the image that each boot restores"
+				  : "");
 }
 
 static void find_doubts(const struct survey *s, const struct notice *n,

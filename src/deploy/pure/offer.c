@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#define DISK_PAUSE_MS 2000
 #define STALLED_PAUSE_MS 8000
 
 /* Returns whether the offer goes before all others. The signers may revoke a
@@ -54,6 +55,13 @@ struct offer *offer_choose(struct offer *list, int64_t now_ms)
 	return sooner(best, oldest);
 }
 
+bool offer_is_missed(const struct arrival *a, uint64_t serial)
+{
+	return a->booted &&
+	       (a->first ||
+		(a->catches_up && (int64_t)(serial / 1000) < a->boot_ms));
+}
+
 uint64_t offer_backlog(const struct offer *list)
 {
 	uint64_t newest = 0;
@@ -75,6 +83,8 @@ void offer_note(struct offer *o, enum outcome outcome, struct offer *list,
 	o->backlog = offer_backlog(list);
 	backoff_extend(&o->retry, now_ms,
 		       waits ? FETCH_PAUSE_MAX_MS : PAUSE_MAX_MS);
+	if (outcome == OUTCOME_DEFERRED)
+		o->retry = (struct backoff){ .due_ms = now_ms + DISK_PAUSE_MS };
 	if (outcome != OUTCOME_INSTALLED)
 		return;
 	if (strcmp(o->release.name, SIGNERS) == 0)

@@ -5,6 +5,7 @@
 #include "deploy/pure/release.h"
 #include "wire/answer.h"
 
+#define FORGETS "forgets "
 #define NAMESPACES "namespaces=\""
 
 /* Hashes a public key, which ends at a blank. */
@@ -59,6 +60,20 @@ void report_set_signers(struct machine_report *r, const char *list)
 	free(copy);
 }
 
+void report_limit_signers(struct machine_report *r, const char *lasting)
+{
+	char all[sizeof r->signers], *rest = all, *end = r->signers;
+
+	FORMAT(all, "%s", r->signers);
+	FORMAT(r->signers, "-");
+	for (const char *print; (print = strsep(&rest, ",")) != NULL;)
+		if (text_lists(lasting, ',', print, strlen(print)))
+			end = stpcpy(stpcpy(end, end > r->signers ? "," : ""),
+				     print);
+		else
+			r->forgets |= strcmp(print, "-") != 0;
+}
+
 bool report_trusts(const struct machine_report *r, const char *signature)
 {
 	char key[RELEASE_MAX], print[HASH_HEX + 1];
@@ -87,8 +102,9 @@ void report_format(const struct machine_report *r, const struct member_key *key,
 
 	if (r->serial > 0)
 		FORMAT(serial, "%" PRIu64 " ", r->serial);
-	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s %s", r->name,
-		    r->key, r->run, r->key_count, r->signers, serial);
+	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s %s%s",
+		    r->name, r->key, r->run, r->key_count, r->signers, serial,
+		    r->forgets ? FORGETS : "");
 	proof = prove(out, strlen(out), key);
 	hash_format(&proof, out + strlen(out));
 }
@@ -123,6 +139,7 @@ bool report_parse(const char *text, const struct member_key *key,
 	    !text_number(&at, UINT8_MAX, &out->key_count) ||
 	    !text_skip(&at, " ") || !TEXT_WORD(&at, out->signers) || *at != ' ')
 		return false;
+	out->forgets = strstr(at, " " FORGETS) != NULL;
 	if (strchr(++at, ' ') != NULL &&
 	    !text_number(&at, UINT64_MAX, &out->serial))
 		out->serial = 0;

@@ -8,6 +8,7 @@
 #define REPORT_MAX 1023
 #define REPORT_SIGNERS_MAX 64
 #define FINGERPRINT_TEXT 8
+#define REPORT_SIGNERS_TEXT (REPORT_SIGNERS_MAX * (FINGERPRINT_TEXT + 1))
 
 struct machine_report {
 	char name[ABOUT_NAME_MAX + 1];
@@ -15,13 +16,16 @@ struct machine_report {
 	char run[DECIMAL_MAX + 1]; /* of its daemon */
 	uint64_t key_count;        /* in its key file */
 	/* Their fingerprints, separated by commas; "-" for none. */
-	char signers[REPORT_SIGNERS_MAX * (FINGERPRINT_TEXT + 1)];
+	char signers[REPORT_SIGNERS_TEXT];
 	uint64_t serial; /* of its notice; 0 if it has none, or is of 0.7.0 */
+	bool forgets;    /* its next boot will lose a signer */
 	bool proven;     /* set by report_parse */
 };
 
 /* Sets r->signers to those of a list that may sign a notice. */
 void report_set_signers(struct machine_report *r, const char *list);
+/* Keeps only the signers that the next boot will bring back too. */
+void report_limit_signers(struct machine_report *r, const char *lasting);
 /* Returns whether the machine trusts the key that has made this signature. */
 bool report_trusts(const struct machine_report *r, const char *signature);
 void report_format(const struct machine_report *r, const struct member_key *key,

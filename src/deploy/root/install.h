@@ -3,6 +3,7 @@
 #ifndef DEPLOY_INSTALL_H
 #define DEPLOY_INSTALL_H
 
+#include "deploy/pure/boots.h"
 #include "deploy/pure/decide.h"
 #include "deploy/root/lifeline.h"
 #include "deploy/root/records.h"
@@ -12,6 +13,8 @@ struct installer {
 	struct records records;
 	int channel; /* to the courier */
 	const struct lifeline *lifeline;
+	int64_t started_ms;
+	struct mark mark; /* of the state */
 };
 
 /* Returns whether a release that was never judged still awaits its line. */

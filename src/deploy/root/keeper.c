@@ -4,6 +4,7 @@
 #include "deploy/root/daemons.h"
 #include "deploy/root/durable.h"
 #include "deploy/root/fetch.h"
+#include "deploy/root/mark.h"
 #include "deploy/root/place.h"
 #include "io/os/clock.h"
 
@@ -32,6 +33,8 @@ struct keeper {
 	uint64_t refusals;
 	bool searched;  /* all seeds were asked since the last refusal */
 	bool switching; /* the seeds still list what their new key excludes */
+	bool forgets;   /* the next boot brings back boot.signers */
+	struct mark_file boot;
 	int64_t poll_ms;
 	char warning[ERROR_MAX];
 };
@@ -65,6 +68,29 @@ static bool take(void *keeper, const char *text, uint64_t serial)
 	return ok || k->store.keys.n == 0 || !keystore_save_known(&k->store);
 }
 
+static void read_signers(const struct keystore *s, struct machine_report *r)
+{
+	struct buf list = { 0 };
+
+	if (!trust_read(trust_beside(s->path, SIGNERS).text, SIGNERS_MAX,
+			&list))
+		buf_reset(&list);
+	report_set_signers(r, buf_said(&list));
+	buf_free(&list);
+}
+
+/* The mark is in the lock file, which all agents keep out of their targets. */
+static void mark_folder(struct keeper *k)
+{
+	const struct keystore *s = &k->store;
+	struct machine_report r;
+
+	read_signers(s, &r);
+	k->boot = mark_renew(s->lock_fd, trust_beside(s->path, ".").text,
+			     r.signers);
+	k->reply.mark = k->boot.mark;
+}
+
 /* Reads the files, and completes what they call for. The folder is synced,
  * because a killed process may have renamed a file without that. */
 static bool prepare(struct keeper *k)
@@ -76,6 +102,8 @@ static bool prepare(struct keeper *k)
 	k->unsaved = false;
 	if (!keystore_load(s) || !keystore_claim(s) || !keystore_lock(s))
 		return false;
+	if (k->boot.mark.left == 0)
+		mark_folder(k);
 	ok = keystore_install(s) && keystore_renew_own(s, k->name) &&
 	     durable_can_replace(s->key_path) && durable_sync(s->key_path) &&
 	     place_sync_path(trust_beside(s->path, "").text);
@@ -134,17 +162,14 @@ static void write_report(struct keeper *k)
 	const struct keystore *s = &k->store;
 	struct machine_report r = { .key_count = s->keys.n,
 				    .serial = s->notice.head.serial };
-	struct buf list = { 0 };
 
 	FORMAT(r.name, "%s", s->own.name);
 	FORMAT(r.key, "%s", s->own.public_key);
 	FORMAT(r.run, "%s", k->run);
-	if (!trust_read(trust_beside(s->path, SIGNERS).text, SIGNERS_MAX,
-			&list))
-		buf_reset(&list);
-	report_set_signers(&r, buf_said(&list));
+	read_signers(s, &r);
+	if (k->forgets)
+		report_limit_signers(&r, k->boot.signers);
 	report_format(&r, &s->keys.v[0], k->reply.report);
-	buf_free(&list);
 }
 
 /* Brings the files and the daemons up to date, and only then vouches for them.
@@ -230,6 +255,9 @@ static bool answer(struct keeper *k, const struct keeper_request *q)
 		FORMAT(k->name, "%s", q->name);
 		review_now(k, strcmp(k->name, k->store.own.name) != 0);
 	}
+	if (k->forgets != q->forgets)
+		review_now(k, false);
+	k->forgets = q->forgets;
 	if (k->unsaved && k->prepared && keystore_save_known(&k->store))
 		k->unsaved = false;
 	else if (k->unsaved && k->prepared)

@@ -3,6 +3,7 @@
 #include "deploy/channel.h"
 #include "deploy/root/aside.h"
 #include "deploy/root/install.h"
+#include "deploy/root/mark.h"
 #include "deploy/root/place.h"
 #include "deploy/root/run.h"
 #include "deploy/root/stand_in.h"
@@ -49,6 +50,28 @@ static bool inspect(struct installer *in)
 	return true;
 }
 
+static struct mark mark_state(const struct records *all)
+{
+	int fd = open(state_path(all->state, "mark"),
+		      O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	struct mark mark = mark_renew(fd, all->folder, "").mark;
+
+	files_close(fd);
+	return mark;
+}
+
+/* Returns the outcome of an accepted release, which may have to wait. */
+static enum outcome schedule(const struct installer *in, const struct record *r,
+			     uint64_t serial, bool missed)
+{
+	bool exists = tree_stat(r->installed.release.target.path).st_mode != 0;
+
+	if (decide_awaits_disk(r, missed, exists, clock_ms() - in->started_ms))
+		return OUTCOME_DEFERRED;
+	return install_is_postponed(in, r, serial) ? OUTCOME_POSTPONED
+						   : OUTCOME_ACCEPTED;
+}
+
 /* Admits a release, and installs it if that is requested. Each request is
  * verified anew. */
 static void consider(struct installer *in, const struct request *q,
@@ -69,8 +92,9 @@ static void consider(struct installer *in, const struct request *q,
 						  &reply->result.blame);
 	}
 	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_ADMIT &&
-	    r != NULL && install_is_postponed(in, r, release.serial))
-		reply->outcome = OUTCOME_POSTPONED;
+	    r != NULL)
+		reply->outcome =
+			schedule(in, r, release.serial, q->claims.missed);
 	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_INSTALL) {
 		r = r != NULL ? r
 			      : records_add(&in->records, release.name, NULL);
@@ -80,6 +104,7 @@ static void consider(struct installer *in, const struct request *q,
 		SAY("%s: %s", r->name,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
 							: r->result.error);
+		reply->reboots = q->claims.gone_back && run_expects_shutdown();
 	}
 	if (reply->outcome == OUTCOME_REFUSED)
 		FORMAT(reply->result.error, "%s", error_text());
@@ -96,6 +121,7 @@ static bool answer(struct installer *in, int64_t retry_ms)
 
 	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
+	reply.mark = in->mark;
 	if (q.kind != REQUEST_INSPECT)
 		consider(in, &q, &reply);
 	else if (!inspect(in))
@@ -144,7 +170,8 @@ bool serve_courier(int channel, int responder, int stop_fd,
 	static struct installer in;
 
 	in = (struct installer){ lifeline->config, .channel = channel,
-				 .lifeline = lifeline };
+				 .lifeline = lifeline,
+				 .started_ms = clock_ms() };
 	umask(022);
 	if (chdir("/") != 0)
 		return FAIL("/: %m");
@@ -157,6 +184,7 @@ bool serve_courier(int channel, int responder, int stop_fd,
 		install_recover(&in, r);
 	send(responder, "", 1, MSG_NOSIGNAL);
 	notify_ready();
+	in.mark = mark_state(&in.records);
 	run_await_boot();
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
 		if (r->resume != RESUME_NOTHING) {

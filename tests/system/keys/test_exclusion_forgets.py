@@ -31,7 +31,7 @@ def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
     site.push(site.target("app"), site.source("1"), "--machine=aisle").expect("0 applied")
     Outcome(alpha.deploy("check", "--machine=aisle")).expect("0")
     Outcome(lost.deploy("check", "--machine=beta")).expect("0")
-    wait_until(lambda: len(traces(beta, "aisle")) == 7 and len(beta.stored("answer")) == 2)
+    wait_until(lambda: len(traces(beta, "aisle")) == 8 and len(beta.stored("answer")) == 2)
     if state == "off":
         lost.halt()
     elif state == "frozen":
@@ -48,7 +48,7 @@ def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
         lost.process.send_signal(signal.SIGCONT)
     site.rekey("--keep", f"aisle={lost.public_key()}", "--force")
     site.wait_applied()
-    wait_until(lambda: len(traces(beta, "aisle")) == 6, 30, "it is back with its values")
+    wait_until(lambda: len(traces(beta, "aisle")) == 7, 30, "it is back with its values")
     site.rekey().expect("0 applied applied applied")
     assert ping(alpha, "--all")[1] == ["aisle ok", "alpha ok", "beta ok"]
 

@@ -247,6 +247,31 @@ TEST(malformed_reports)
 	check_limits(is_report, limits, COUNT_OF(limits));
 }
 
+TEST(a_report_omits_the_signers_that_a_boot_loses)
+{
+	static const struct {
+		const char *now, *lasting, *listed;
+		bool forgets;
+	} rows[] = {
+		{ "a,b", "b,a", "a,b", false },  { "a", "a,b", "a", false },
+		{ "a,b,c", "c,a", "a,c", true }, { "b", "a", "-", true },
+		{ "a", "-", "-", true },         { "-", "a", "-", false }
+	};
+	char out[REPORT_MAX + 1];
+
+	for (size_t i = 0; i < 2 * COUNT_OF(rows); i++) {
+		assert_true(is_report(REPORT PROOF));
+		report.serial = i % 2;
+		FORMAT(report.signers, "%s", rows[i / 2].now);
+		report_limit_signers(&report, rows[i / 2].lasting);
+		report_format(&report, &ring("1").v[0], out);
+		assert_true(is_report(out) && report.proven);
+		assert_string_equal(report.signers, rows[i / 2].listed);
+		assert_int_equal(report.forgets, rows[i / 2].forgets);
+		assert_int_equal(report.serial, i % 2);
+	}
+}
+
 static bool has_signer(const char *list)
 {
 	report_set_signers(&report, list);

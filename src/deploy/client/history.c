@@ -1,0 +1,74 @@
+#include "deploy/client/history.h"
+
+#include "io/os/clock.h"
+
+#define CATCH_UP_MS 5000 /* for the releases of the first neighbor */
+#define SETTLE_MS 10000  /* for its count of boots */
+#define LOOK_PAUSE_MS 60000
+
+static uint64_t figure(const struct history *h, const char *name)
+{
+	return network_figure(h->s->peer, "status local", name);
+}
+
+/* Returns whether an earlier agent has worked with this run of the daemon. */
+static bool has_own_results(const struct history *h, const struct listing *l)
+{
+	struct result r;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (text_skip(&(const char *){ l->at[i].key }, KEY_RESULT) &&
+		    result_decode(&r, l->at[i].text) &&
+		    strcmp(r.run, h->s->self.since) == 0)
+			return true;
+	return false;
+}
+
+void history_look(struct history *h, const struct listing *values)
+{
+	struct arrival *a = &h->arrival;
+	int64_t now_ms = clock_ms();
+
+	a->first = h->first_ms == 0;
+	if (a->first) {
+		h->first_ms = now_ms;
+		a->booted = !has_own_results(h, values);
+	}
+	if (h->linked_ms == 0 && figure(h, "neighbors") > 0)
+		h->linked_ms = now_ms;
+	a->catches_up = h->linked_ms > h->first_ms &&
+			now_ms < h->linked_ms + CATCH_UP_MS;
+	if (a->catches_up)
+		a->boot_ms = clock_wall_ms() - (now_ms - h->first_ms) +
+			     (int64_t)figure(h, "clock_behind_ms");
+}
+
+bool history_count(struct history *h, const struct listing *values,
+		   enum count_time when)
+{
+	struct key key = key_below(KEY_BOOTS, h->s->self.about.name);
+	struct boots b = boots_count(listing_find(values, key.text), h->marks);
+	bool state = b.counts[FOLDER_STATE] >= BOOTS_FORGETFUL;
+	bool config = b.counts[FOLDER_CONFIG] >= BOOTS_FORGETFUL;
+	const char *path = h->s->config;
+
+	if (*h->boots.text != '\0' || (when < COUNT_NOW && h->linked_ms == 0) ||
+	    (when == COUNT_SETTLED && b.doubtful &&
+	     clock_ms() < h->linked_ms + SETTLE_MS))
+		return false;
+	h->boots = b;
+	FORMAT(h->forgotten, "%.*s%s%s",
+	       config ? (int)(strrchr(path, '/') - path) : 0, path,
+	       config && state ? " and " : "", state ? h->state : "");
+	return true;
+}
+
+int64_t history_due_ms(const struct history *h)
+{
+	int64_t now_ms = clock_ms();
+	bool early = now_ms < h->first_ms + DISK_WAIT_MS;
+
+	if (h->linked_ms == 0)
+		return now_ms + (early ? SESSION_TICK_MS : LOOK_PAUSE_MS);
+	return *h->boots.text == '\0' ? h->linked_ms + SETTLE_MS : INT64_MAX;
+}

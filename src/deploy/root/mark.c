@@ -1,0 +1,34 @@
+#include "deploy/root/mark.h"
+
+#include "io/os/files.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+
+/* It writes in place, which also works on a full disk. A torn mark is as good
+ * as any other. */
+struct mark_file mark_renew(int fd, const char *folder, const char *signers)
+{
+	struct mark_file old, new = { .mark.found = MARK_NONE };
+	struct buf id = { 0 };
+	struct stat st;
+
+	if (files_read_path(BOOT_ID, sizeof new.boot_id, &id) == ERR_OK)
+		FORMAT(new.boot_id, "%s", buf_said(&id));
+	buf_free(&id);
+	new.device = stat(folder, &st) == 0 ? st.st_dev : 0;
+	if (pread(fd, &old, sizeof old, 0) == sizeof old) {
+		old.signers[sizeof old.signers - 1] = '\0';
+		if (old.device == new.device &&
+		    memcmp(old.boot_id, new.boot_id, sizeof old.boot_id) == 0)
+			return old;
+		new.mark.found = old.mark.left;
+	}
+	crypto_random(&new.mark.left, sizeof new.mark.left);
+	FORMAT(new.signers, "%s", signers);
+	return pwrite(fd, &new, sizeof new, 0) == sizeof new &&files_sync(fd)
+		       ? new
+		       : (struct mark_file){ 0 };
+}

@@ -1,0 +1,130 @@
+"""A machine that forgets at each boot is recognized, and a missed release waits for its disk."""
+
+import shutil
+
+import pytest
+from deploy_fleet import Outcome
+from deploy_reboots import Systemd
+from deploy_solo import Release, Solo, entry, public
+from exclusion import Site, assert_refusal
+from net import wait_until
+
+MARKS = "agent/mark", "notice.lock"
+
+
+def age(host):
+    """Makes the marks those of an earlier boot, whose ID comes first in them."""
+    for name in MARKS:
+        with open(host.directory / name, "r+b") as file:
+            file.write(b"x")
+
+
+def freeze(host, image):
+    host.stop_agent()
+    age(host)
+    shutil.copytree(host.directory / "agent", image / "agent")
+    shutil.copy(host.directory / "notice.lock", image)
+
+
+def thaw(host, image, configuration=False):
+    age(host)
+    shutil.rmtree(host.directory / "agent")
+    shutil.copytree(image / "agent", host.directory / "agent")
+    if configuration:
+        shutil.copy(image / "notice.lock", host.directory)
+
+
+def offer(fleet, text, **keys):
+    release = Release(fleet.target("app", **keys), entry("f", ".", text, "600"), fleet.key)
+    fleet.offer(release)
+    return release
+
+
+@pytest.mark.parametrize("configuration", [False, True])
+def test_the_folders_that_forget_are_named_until_they_last(net, configuration):
+    site = Site(net, "alpha", "board")
+    alpha, board = site.hosts
+    image, bob = site.work / "image", site.new_key("bob")
+
+    def start():
+        board.start_agent(wait=True)
+
+    def remarks():
+        done = alpha.deploy("check", "--machine=board")
+        assert (done.returncode, done.stdout) == (0, b""), done
+        return [line for line in done.stderr.decode().splitlines() if "forgets" in line]
+
+    wait_until(lambda: "board" in board.stored("boots"))
+    freeze(board, image)
+    for boot in range(3):
+        assert not board.stored("forgets")
+        thaw(board, image, configuration)
+        start()
+        board.stop_agent()
+    for host in site.hosts:
+        host.write("signers", f"{host.file('signers')}* {public(bob)}", 0o644)
+    start()  # in the same boot
+    folders = f"{board.directory} and " * configuration + f"{board.directory}/agent"
+    text = f"forgets the changes to {folders} at each boot"
+    assert wait_until(remarks) == [f"deploy: board {text}"]
+    assert text in board.peer("doctor").stdout.decode()
+    assert "forgets" not in alpha.peer("doctor").stdout.decode()
+    assert b"seedpeer.deploy" not in alpha.peer("values").stdout
+
+    def has_report():
+        words = alpha.stored("machine")["board"].split()
+        return "forgets" in words if configuration else "," in words[4]
+    wait_until(has_report)
+    site.wait_applied()
+    if configuration:
+        assert_refusal(site.rekey(key=bob), "board does not list this signer under * in the image")
+    site.rekey(key=site.key if configuration else bob).expect("0 applied applied")
+
+    board.stop_agent()
+    age(board)
+    start()
+    board.wait_status(neighbors=1)
+    board.stop_agent()
+    wait_until(lambda: not alpha.stored("forgets"))
+
+
+@pytest.mark.hosts
+def test_a_release_reboots_a_machine_without_neighbors_three_times(net):
+    fleet = Solo(net)
+    host, image, systemd = fleet.first, fleet.work / "image", Systemd(fleet.work)
+    (host.directory / "notice.lock").touch()
+    freeze(host, image)
+    release = offer(fleet, "1", reload=systemd.reboot)
+    for _ in range(3):
+        assert systemd.start(host).wait(60) == 0
+        fleet.app.unlink()
+        thaw(host, image)
+    systemd.start(host)
+    assert "forgets its state" in fleet.wait_error(release)
+    Outcome(host.deploy("status", "--json")).expect("1 failed")
+    fleet.applies(fleet.target("app"), "2")
+    wait_until(lambda: not host.stored("tries"))
+
+
+def test_only_a_missed_release_waits_for_its_disk(net):
+    fleet = Solo(net)
+    host, disk, away = fleet.first, fleet.root / "disk", fleet.work / "away"
+    disk.mkdir(0o755)
+    fleet.applies(fleet.target("app", path=disk / "app"), "1")
+
+    def boot_without_the_disk(text):
+        host.stop_agent()
+        disk.rename(away)
+        offer(fleet, text, path=disk / "app")
+        host.down()
+        host.up()
+        host.start_agent()
+        wait_until(lambda: "waiting for its disk" in host.agent.err())
+
+    boot_without_the_disk("2")
+    fleet.applies(fleet.target("other"), "1")
+    assert not disk.exists()
+    away.rename(disk)
+    wait_until(lambda: (disk / "app").read_text() == "2")
+    boot_without_the_disk("3")
+    fleet.applies(fleet.target("app", path=disk / "app"), "4")
