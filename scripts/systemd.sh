@@ -20,6 +20,7 @@
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
+#   images       an overlay in RAM and a read-only root: five boots, pushes, a new key
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -36,6 +37,7 @@ umask 022
 . tests/soak/containers/boards.sh
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
+. tests/soak/containers/images.sh
 . tests/soak/containers/lifeline.sh
 . tests/soak/containers/owners.sh
 . tests/soak/containers/programs.sh
@@ -789,7 +791,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|owners|restrictive|boards|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|owners|restrictive|boards|images|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

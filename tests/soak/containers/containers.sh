@@ -8,6 +8,7 @@ declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delt
 	[shop17]=192.0.2.17 [shop18]=192.0.2.18 [shop19]=192.0.2.19)
 declare -A BRIDGES=()    # br0 unless the host is behind a router
 declare -A BASES=()      # the directory in WORK that a host is copied from, if not base
+declare -A ROOTS=()      # for an image, the option of systemd-nspawn that protects it
 HOSTS=()                 # those that are running
 declare -A containers=() # the pid of systemd-nspawn for each host
 bridge=
@@ -80,7 +81,7 @@ interface_address() {
 create() {
 	local host root=$WORK/$1
 	rm -rf "$root"
-	unset "BRIDGES[$1]"
+	unset "BRIDGES[$1]" "ROOTS[$1]"
 	cp -a "$WORK/${BASES[$1]-base}" "$root"
 	echo "$1" >"$root/etc/hostname"
 	echo '127.0.0.1 localhost' >"$root/etc/hosts"
@@ -153,7 +154,9 @@ cgroups() {
 }
 
 exec_container() {
-	local group libraries=("$WORK"/base/usr/lib/*-linux-*/systemd)
+	local group image=() libraries=("$WORK"/base/usr/lib/*-linux-*/systemd)
+	# An image's /partition stays writable.
+	[ -z "${ROOTS[$1]-}" ] || image=("${ROOTS[$1]}" --bind="$WORK/$1.partition:/partition")
 	for group in $(cgroups "$1"); do
 		mkdir -p "$group"
 		echo $BASHPID >"$group/cgroup.procs"
@@ -161,7 +164,7 @@ exec_container() {
 	exec nsenter -t "$bridge" -n unshare -m sh -ec 'mount -t tmpfs tmpfs /run; exec "$@"' sh \
 		env LD_LIBRARY_PATH="${libraries[0]}" "$WORK/base/usr/bin/systemd-nspawn" \
 		-D "$WORK/$1" --boot --network-bridge="${BRIDGES[$1]-br0}" --register=no --keep-unit \
-		--link-journal=no --resolv-conf=off --console=read-only
+		--link-journal=no --resolv-conf=off --console=read-only "${image[@]}"
 }
 
 power_on() {
