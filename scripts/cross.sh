@@ -100,9 +100,7 @@ build_packages() {
 	local arch version
 	cd "$top"
 	version=$(sed -n 's/^VERSION *:= *//p' Makefile)
-	mkdir -p "$build/packages"
-	# A push of the folder needs exactly one package for each architecture.
-	find "$build/packages" -maxdepth 1 -name '*.deb' ! -name "*_${version}_*" -delete
+	packaging/debian/set-aside.sh "$build" "$version"
 	for arch in arm64 armhf; do
 		BUILD=$build "$script" $arch env -u SEEDPEER_BIN BUILD="$build/cross/$arch" \
 			packaging/debian/build.sh "$version" "$build/packages"

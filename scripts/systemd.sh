@@ -21,6 +21,7 @@
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
 #   images       an overlay in RAM and a read-only root: five boots, pushes, a new key
+#   libraries    one push upgrades all packages of 0.10.0, a bad one is restored, and back
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -38,6 +39,7 @@ umask 022
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
 . tests/soak/containers/images.sh
+. tests/soak/containers/libraries.sh
 . tests/soak/containers/lifeline.sh
 . tests/soak/containers/owners.sh
 . tests/soak/containers/programs.sh
@@ -378,6 +380,9 @@ recipe() {
 
 follow() { as_ann "$(recipe "$1")" "${@:2}"; }
 
+# upgrade_with SOURCE: follows the manual's upgrade with this file or folder.
+upgrade_with() { as_ann "$(recipe 'Upgrading Seed and Peer' | sed "s,build/packages/,$1,")"; }
+
 push() { as_ann "seedpeer-deploy push $* --sign .ssh/id_ed25519"; }
 
 # fails_with PATTERN COMMAND...: its status is 1, and the operator sees a matching line.
@@ -527,7 +532,7 @@ deploy_from_outside() {
 
 # repack SUFFIX [COMMAND]: gives ann a later version of the package, changed by the command.
 repack() {
-	as_ann "rm -rf unpacked; dpkg-deb -R /opt/seedpeer.deb unpacked
+	as_ann "rm -rf unpacked; dpkg-deb -R \$(find /opt/seedpeer* -name '*.deb') unpacked
 		sed -i '/^Version/s/\$/$1/' unpacked/DEBIAN/control; ${2-}
 		dpkg-deb --root-owner-group -Zgzip -b unpacked seedpeer.deb"
 }
@@ -538,10 +543,10 @@ upgrade_ourselves() {
 			readlink /proc/$(systemctl show -P MainPID seedpeer-$unit)/exe | grep -v deleted
 		done'
 	on alpha 'install -o ann seedpeer_*.deb ~ann/seedpeer.deb'
-	follow 'Upgrading Seed and Peer'
+	upgrade_with seedpeer.deb
 	all_applied
 	repack +good
-	follow 'Upgrading Seed and Peer'
+	upgrade_with seedpeer.deb
 	eventually on_all "$upgraded"
 	all_applied
 	repack +bad 'cp /bin/false unpacked/usr/bin/seedpeer-peer'
@@ -791,7 +796,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|owners|restrictive|boards|images|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|owners|restrictive|boards|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

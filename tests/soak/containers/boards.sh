@@ -34,16 +34,12 @@ harms_nothing() {
 	on beta "$BOARD_STATE | diff before -; seedpeer-peer query ping --all --expect 2"
 }
 
-# push_wrong_packages PACKAGE_FOR_I386: the target lacks its choice of a package at first, as
-# targets do that were written for a single architecture.
+# push_wrong_packages PACKAGE_FOR_I386: a single file is refused by its own preinst.
 push_wrong_packages() {
 	local board=$1
 	offer_later "$package" +1
 	write_files 'Upgrading Seed and Peer'
 	harms_nothing 'prepare: .*_i386.deb' packages
-	as_ann 'mv upgrade.target folder.target; sed "/^prepare/s/=.*until/= until/" folder.target >upgrade.target'
-	harms_nothing 'reload: .*cannot run here' 'packages/seedpeer_*_amd64.deb'
-	as_ann 'mv folder.target upgrade.target'
 	harms_nothing 'reload: .*cannot run here' 'packages/seedpeer_*_amd64.deb'
 	offer_later "$board" +1
 	offer_later "$board" +2

@@ -57,7 +57,7 @@ upgrade_while_locked() {
 	run 'systemd-run sh -c "until sleep 10 | dpkg --set-selections; do :; done"
 		while dpkg --configure -a; do sleep 0.1; done' --machine shop18
 	push upgrade.target seedpeer.deb --machine shop18
-	follow 'Upgrading Seed and Peer'
+	upgrade_with seedpeer.deb
 	eventually has_version shop18 "$version" deploy peer@any
 	eventually as_ann 'seedpeer-deploy check'
 }
@@ -141,7 +141,7 @@ set_up_repairs() {
 	install_cutter shop17
 	on_all 'systemctl --quiet disable --now ssh'
 	on alpha 'install -o ann seedpeer_*.deb ~ann/seedpeer.deb'
-	follow 'Upgrading Seed and Peer'
+	upgrade_with seedpeer.deb
 	cp "$package" "$WORK/alpha/home/ann/seedpeer.deb"
 }
 

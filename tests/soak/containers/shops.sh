@@ -87,9 +87,9 @@ install_shops() {
 }
 
 upgrade_shops() {
-	follow 'Upgrading Seed and Peer'
+	upgrade_with seedpeer.deb
 	cp "$package" "$WORK/alpha/home/ann/seedpeer.deb"
-	timed 'the upgrade of 7 machines' follow 'Upgrading Seed and Peer'
+	timed 'the upgrade of 7 machines' upgrade_with seedpeer.deb
 	eventually as_ann 'sudo seedpeer-deploy machines | grep -cw applied | grep -x 7'
 	all_applied
 }

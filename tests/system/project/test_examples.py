@@ -575,6 +575,7 @@ class Operator:
             "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates",
             "systemd-run")}
         scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
+                    "dpkg-query": "echo installed seedpeer any",
                     "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
                     "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}
         tools.mkdir()
@@ -625,11 +626,11 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann.fleet.new_key("ci")
     wait_until(lambda: "applied" in ann.type("seedpeer-deploy machines || :"), 30)
     ann.type(after("rollouts", "review its changes"))
-    ann.type("mkdir site ca wiki app-1.4 app-1.5; "
+    ann.type("mkdir -p site ca wiki app-1.4 app-1.5 build/packages; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
-             "for f in key.pem wiki/index.html app-1.{4,5}/app{,.service} seedpeer.deb; "
-             "do echo $f >$f; done")
+             "for f in key.pem wiki/index.html app-1.{4,5}/app{,.service} "
+             "build/packages/seedpeer_1_any.deb; do echo $f >$f; done")
     for heading, path, text in (
             ("The first deployment", "etc/nginx/conf.d/site.conf", "version 1"),
             ("A certificate with an encrypted key", "etc/nginx/conf.d/key.pem", "^key.pem$"),
@@ -640,11 +641,11 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
             ("A release", "opt/app/app", "1.5"),
             ("An application with its own data", "var/www/html/wiki/index.html", "index"),
             ("Going back", "opt/app/app", "1.4"),
-            ("Upgrading Seed and Peer", "opt/seedpeer.deb", "deb"),
+            ("Upgrading Seed and Peer", "opt/seedpeer-debs/1.deb", "deb"),
             ("Changing signers", "../alpha/signers", " ci$"),
             ("From a laptop or CI", "opt/app/app", "1.5")):
         assert re.search(text, ann.follow(heading, path)), heading
-    ann.follow("Upgrading the system", "opt/seedpeer.deb")
+    ann.follow("Upgrading the system", "opt/seedpeer-debs/1.deb")
     assert "--unit apt-upgrade" in ann.calls.read_text()
     assert not ann.unread
     assert ann.type("stat -c %a /etc/nginx/conf.d/key.pem; ls -A /etc/sudoers.d") == "600\n"

@@ -177,17 +177,95 @@ def test_the_built_packages_check_what_they_depend_on(tmp_path, name):
         assert need in said or need.startswith("libc6 ")
 
 
-@pytest.mark.parametrize("versions", [[], ["2"], ["2", "3"]], ids=["none", "one", "several"])
-def test_the_target_takes_the_only_package_for_the_machine(tmp_path, versions):
-    machine = Machine(tmp_path)
-    target = dict(recipes("rollouts")["Upgrading Seed and Peer"])["cat upgrade.target"]
-    debs = [machine.pack("seedpeer", version) for version in versions]
-    others = [machine.pack("seedpeer", "2", arch="s390x"), machine.pack("libseedpeer0", "2")]
-    machine.run(f"mkdir new; cp {' '.join(debs + others)} new")
-    done = machine.run(re.search("^prepare = (.*)", target, re.M)[1], NEW=str(tmp_path / "new"))
-    assert (done.returncode == 0) == (len(debs) == 1), done.stdout
-    if len(debs) == 1:
-        assert (tmp_path / "new").read_bytes() == (tmp_path / debs[0]).read_bytes()
+class Till(Machine):
+    """Has the library and the Python module too, and runs the steps of the manual's target."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.debs = {version: self.pack_release(version) for version in "23"}
+        self.install(self.pack("libseedpeer0", "1"), self.pack("python3-seedpeer", "1", arch="all"),
+                     self.pack("seedpeer-hooks", "1"))
+
+    def pack_release(self, version):
+        return [self.pack("seedpeer", version), self.pack("libseedpeer0", version),
+                self.pack("libseedpeer-dev", version, f"Depends: libseedpeer0 (= {version})"),
+                self.pack("python3-seedpeer", version, f"Depends: libseedpeer0 (>= {version})",
+                          arch="all")]
+
+    def push(self, *debs):
+        """A single package is pushed as a file, and several as a folder."""
+        target = dict(recipes("rollouts")["Upgrading Seed and Peer"])["cat upgrade.target"]
+        steps = dict(re.findall(r"^(\w+) = (.*)", target.replace("/opt", str(self.folder)), re.M))
+        return self.run(f"rm -rf stage {steps['path']}; mkdir -p stage{'/new' * (len(debs) > 1)}; "
+                        f"cp {' '.join(debs)} stage/new; cd stage; {steps['prepare']}; "
+                        f"mv new {steps['path']}; {steps['reload']}",
+                        NEW=str(self.folder / "stage/new"))
+
+    def versions(self):
+        """Returns those of the programs, the library, its headers and the Python module."""
+        files = [self.root / name
+                 for name in ("seedpeer", "libseedpeer0", "libseedpeer-dev", "python3-seedpeer")]
+        return "".join(file.read_text() if file.exists() else "-" for file in files)
+
+    def mark(self, name, status):
+        file = self.root / "var/lib/dpkg/status"
+        file.write_text(re.sub(f"(Package: {name}\nStatus:).*", rf"\1 {status}", file.read_text()))
+
+
+def test_the_target_upgrades_the_installed_packages_and_goes_back(tmp_path):
+    till = Till(tmp_path)
+
+    def push(*debs):
+        done = till.push(*debs)
+        assert done.returncode == 0, done.stdout
+        assert till.run("dpkg-query -W -f '${db:Status-Status}\\n' | sort -u").stdout in (
+            "installed\n", "config-files\ninstalled\n")
+        return till.versions()
+
+    till.mark("libseedpeer0", "hold ok installed")
+    till.mark("python3-seedpeer", "install reinstreq half-installed")
+    assert push(*till.debs["2"]) == "22-2"
+    till.install(till.debs["2"][2])
+    assert push(*till.debs["3"]) == "3333"
+    assert push(*till.debs["2"]) == "2222"
+    till.run("dpkg -P libseedpeer0 libseedpeer-dev python3-seedpeer")
+    assert push(till.debs["3"][0]) == "3---"
+    till.install(till.pack("libseedpeer0", "1", arch="s390x"))
+    assert push(*till.debs["2"], till.pack("libseedpeer0", "4", arch="s390x")) == "24--"
+    till.mark("libseedpeer0", "deinstall ok config-files")
+    (till.root / "libseedpeer0").unlink()
+    assert push(*till.debs["3"]) == "3---"
+
+
+def test_the_target_changes_nothing_unless_each_package_fits(tmp_path):
+    till = Till(tmp_path)
+    programs, library, _, python = till.debs["2"]
+    refusing = till.pack("seedpeer", "4", preinst="#!/bin/sh\necho cannot run here; exit 1\n")
+    for debs, said in (
+            ([programs], "all/libseedpeer0_"),
+            ([programs, library], "all/python3-seedpeer_"),
+            ([till.pack("seedpeer", "2", arch="s390x"), library, python], "all/seedpeer_"),
+            ([programs, library, python, till.debs["3"][0]], till.debs["3"][0]),
+            ([programs, library, python, till.debs["3"][1]], till.debs["3"][1]),
+            ([refusing, library, python], "cannot run here")):
+        done = till.push(*debs)
+        assert (done.returncode != 0, till.versions()) == (True, "11-1"), done.stdout
+        assert said in done.stdout
+
+
+def test_earlier_packages_move_to_a_folder_for_their_version(tmp_path):
+    def set_aside(*version):
+        subprocess.run([ROOT / "packaging/debian/set-aside.sh", build, *version], check=True)
+        return {str(file.relative_to(build)) for file in build.glob("**/*.*") if file.is_file()}
+
+    build = tmp_path / "a build"
+    assert not set_aside()
+    (build / "packages").mkdir(parents=True)
+    for name in "a_1_all.deb", "a_2_all.deb", "a.tar.gz":
+        (build / "packages" / name).touch()
+    both = {"earlier-packages/1/a_1_all.deb", "packages/a.tar.gz"}
+    assert set_aside("2") == both | {"packages/a_2_all.deb"}
+    assert set_aside() == both | {"earlier-packages/2/a_2_all.deb"}
 
 
 @pytest.mark.parametrize("fault, status, pauses", [

@@ -1,0 +1,86 @@
+# shellcheck shell=bash
+# Upgrades machines that have 0.10.0 and the upgrade target of its manual. alpha has only the
+# programs, and beta also has the library and the Python module. Sourced by scripts/systemd.sh.
+# shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
+
+# offer_release FOLDER PACKAGE: ann gets that package, and the three that were built with it.
+offer_release() {
+	mkdir "$WORK/alpha/home/ann/$1"
+	cp "${2%/*}"/*seedpeer*_"$(dpkg-deb -f "$2" Version)"_*.deb "$WORK/alpha/home/ann/$1"
+}
+
+# has_packages HOST VERSION PACKAGE...: it has exactly these, and they are configured.
+has_packages() {
+	on "$1" 'dpkg -l | awk "/^.[^n] +[^ ]*seedpeer/ { print \$1, \$2, \$3 }"' |
+		diff - <(printf "ii %s $2\n" "${@:3}")
+}
+
+# all_have VERSION: so do the running programs, and the library that Python loads.
+all_have() {
+	has_packages alpha "$1" seedpeer
+	has_packages beta "$1" libseedpeer0 python3-seedpeer seedpeer
+	eventually has_version alpha "$1" deploy peer@any
+	eventually has_version beta "$1" deploy peer@any
+	on beta "python3 - $1 <<-'END'
+		import ctypes, seedpeer, sys
+		major, minor, patch = map(int, sys.argv[1].split('.'))
+		loaded = ctypes.CDLL('libseedpeer.so.0').seedpeer_version()
+		assert loaded == major * 10000 + minor * 100 + patch, loaded
+		with seedpeer.Peer() as peer:
+		    peer.put('release', sys.argv[1])
+		END"
+	eventually on alpha "seedpeer-peer get release | grep -x $1"
+}
+
+set_up_libraries() {
+	local old
+	old=$(released_package 0.10.0)
+	new_machines alpha beta
+	install_package alpha "$old"
+	install_package beta "$old"
+	cp "$WORK"/{libseedpeer0,python3-seedpeer}_0.10.0_*.deb "$WORK/beta/root"
+	on beta 'dpkg -i ./?*seedpeer*.deb'
+	on alpha 'seedpeer-peer init alpha; ssh beta seedpeer-peer join - </etc/seedpeer/join'
+	set_up_agents
+	offer_release old "$old"
+	offer_release new "$package"
+	cp "$old" "$WORK/alpha/home/ann/seedpeer.deb"
+	as_ann "$(cd "$(scripts/released.sh 0.10.0)" && recipe 'Upgrading Seed and Peer')"
+	on_all 'test -f /opt/seedpeer.deb'
+	all_have 0.10.0
+}
+
+# restore_by_the_earlier_target: the first push with today's target has a daemon that fails.
+restore_by_the_earlier_target() {
+	write_files 'Upgrading Seed and Peer'
+	as_ann 'cp -r new bad; deb=$(echo bad/seedpeer_*); dpkg-deb -R $deb unpacked
+		cp /bin/false unpacked/usr/bin/seedpeer-peer
+		dpkg-deb --root-owner-group -Zgzip -b unpacked $deb
+		mkdir short; { cat upgrade.target; echo "timeout = 20"; } >short/upgrade.target'
+	rejected 'health: .*; restored' short/upgrade.target bad --machine alpha
+	all_have 0.10.0
+}
+
+restore_all_packages() {
+	on beta ': >/var/log/dpkg.log'
+	rejected 'health: .*; restored' short/upgrade.target bad --machine beta
+	on beta "grep ' installed libseedpeer0.* $version' /var/log/dpkg.log"
+	all_have 0.10.0
+}
+
+libraries() {
+	local version
+	version=$(dpkg-deb -f "$package" Version)
+	set_up_libraries
+	restore_by_the_earlier_target
+	timed 'the upgrade' upgrade_with new
+	all_have "$version"
+	fails_with 'prepare: .*libseedpeer0_' push upgrade.target seedpeer.deb --machine beta
+	all_have "$version"
+	timed 'going back' upgrade_with old
+	all_have 0.10.0
+	restore_all_packages
+	timed 'the second upgrade' upgrade_with new
+	all_have "$version"
+	eventually as_ann 'seedpeer-deploy check'
+}
