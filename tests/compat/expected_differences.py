@@ -258,12 +258,13 @@ EXPECTED["0.10.0"] = dict.fromkeys((
     "[ask_as_another_user]",
     "test_concurrent_calls.py::test_async_queries_wait_for_their_turn_and_for_a_place",
 ), "it expects the daemon to refuse a 65th query of another name, which now has a place")
-EXPECTED["0.10.0"] |= {
-    "test_exclusion_forgets.py::"
-    f"test_no_command_counts_an_excluded_machine_until_that_is_undone[{state}]":
-        "it counts an agent's reserved values, and there is one more, for its boots"
-    for state in ("relayed", "frozen", "off")
-}
+for version in "0.8.0", "0.9.0", "0.10.0":
+    EXPECTED[version] |= {
+        "test_exclusion_forgets.py::"
+        f"test_no_command_counts_an_excluded_machine_until_that_is_undone[{state}]":
+            "it counts an agent's reserved values, and there is one more, for its boots"
+        for state in ("relayed", "frozen", "off")
+    }
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.

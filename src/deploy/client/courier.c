@@ -161,17 +161,20 @@ static bool note_loss(struct courier *c, const struct report *r)
 	       correct(c, key_of_had(r->name, name), old.version);
 }
 
-/* Deletes the count of tries once the last has ended, or the state lasts. A
- * release may have restarted the agent, so its installation counts as an end.
- */
+/* Ends the count of tries once the last has ended, or the state lasts. Power
+ * cuts must not block a release that is known to work, so that one keeps 0. */
 static bool clear_tries(struct courier *c, const struct report *r)
 {
 	struct key key = key_of_tries(r->name, c->s.self.about.name);
-	bool over = r->tried || c->history.boots.counts[FOLDER_STATE] == 1 ||
-		    boots_tries(listing_find(&c->values, key.text),
-				r->result.serial) > 0;
+	struct key value = { "" };
+	bool lasts = c->history.boots.counts[FOLDER_STATE] == 1;
 
-	return !over || r->reboots || correct(c, key, "");
+	if (!lasts && boots_counts_release(listing_find(&c->values, key.text),
+					   r->result.serial))
+		FORMAT(value.text, "0 %" PRIu64, r->result.serial);
+	else if (!lasts && !r->tried)
+		return true;
+	return r->reboots || correct(c, key, value.text);
 }
 
 static bool publish_boots(struct courier *c)

@@ -40,17 +40,19 @@ struct boots boots_count(const char *stored, const struct mark marks[FOLDERS])
 	return b;
 }
 
-uint64_t boots_tries(const char *stored, uint64_t serial)
+bool boots_counts_release(const char *stored, uint64_t serial)
 {
-	uint64_t tries = next_number(&stored, UINT32_MAX);
-
-	return next_number(&stored, UINT64_MAX) == serial ? tries : 0;
+	next_number(&stored, UINT32_MAX);
+	return serial != 0 && next_number(&stored, UINT64_MAX) == serial;
 }
 
 uint64_t boots_next_try(const char *stored, uint64_t serial, uint64_t boots)
 {
-	uint64_t tries = boots_tries(stored, serial);
+	uint64_t tries;
 
 	/* The first boot looked ordinary, so its try was not counted. */
-	return tries == 0 && boots == 2 ? 2 : tries + 1;
+	if (!boots_counts_release(stored, serial))
+		return boots == 2 ? 2 : 1;
+	tries = next_number(&stored, UINT32_MAX);
+	return tries > 0 ? tries + 1 : 0;
 }

@@ -24,10 +24,11 @@ struct boots {
 
 /* Adds this boot to the stored value, which may be NULL, unless that has it. */
 struct boots boots_count(const char *stored, const struct mark marks[FOLDERS]);
-/* Returns the unfinished tries of a release. `stored` is "TRIES SERIAL", or
- * NULL. */
-uint64_t boots_tries(const char *stored, uint64_t serial);
-/* Returns the number of its next try. `boots` is the count of the state. */
+/* Returns whether `stored`, which is "TRIES SERIAL" or NULL, has this serial.
+ */
+bool boots_counts_release(const char *stored, uint64_t serial);
+/* Returns the number of its next try. TRIES stays 0 for a release that was once
+ * installed without a reboot. `boots` is the count of the state. */
 uint64_t boots_next_try(const char *stored, uint64_t serial, uint64_t boots);
 
 #endif

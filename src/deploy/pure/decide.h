@@ -5,6 +5,7 @@
 #include "deploy/pure/record.h"
 
 #define CLOCK_SLACK_MS 600000
+#define DISK_PAUSE_MS 2000
 #define DISK_WAIT_MS 120000
 #define INTERRUPTIONS_MAX 3
 #define PAUSE_MIN_MS 1000

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#define DISK_PAUSE_MS 2000
 #define STALLED_PAUSE_MS 8000
 
 /* Returns whether the offer goes before all others. The signers may revoke a
@@ -32,6 +31,24 @@ static struct offer *sooner(struct offer *a, struct offer *b)
 	return a->release.serial <= b->release.serial ? a : b;
 }
 
+/* Returns whether an earlier missed release, which this one may depend on, is
+ * waiting for its disk. Only the newest offer of a target counts. */
+static bool follows_deferred(const struct offer *o, const struct offer *list)
+{
+	const char *name = "";
+
+	for (const struct offer *k = list; k != NULL; k = k->next) {
+		if (strcmp(k->release.name, name) == 0 ||
+		    k->outcome == OUTCOME_REFUSED)
+			continue;
+		name = k->release.name;
+		if (o->missed && k->outcome == OUTCOME_DEFERRED &&
+		    k->release.serial < o->release.serial)
+			return true;
+	}
+	return false;
+}
+
 struct offer *offer_choose(struct offer *list, int64_t now_ms)
 {
 	const char *decided = "";
@@ -46,6 +63,8 @@ struct offer *offer_choose(struct offer *list, int64_t now_ms)
 			continue;
 		if (is_urgent(o, now_ms))
 			return o;
+		if (follows_deferred(o, list))
+			continue;
 		if (!is_arriving(o))
 			best = sooner(best, o);
 		else if (oldest == NULL ||

@@ -12,8 +12,11 @@
 #include "io/os/files.h"
 
 #include <poll.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+
+#define WAITED "waited"
 
 /* Tells systemd that the boot may continue, and waits if its socket is full. */
 static void notify_ready(void)
@@ -60,14 +63,21 @@ static struct mark mark_state(const struct records *all)
 	return mark;
 }
 
-/* Returns the outcome of an accepted release, which may have to wait. */
+/* Returns the outcome of an accepted release, which may have to wait. The file
+ * WAITED grows by a byte for each pause, so that short boots add up. */
 static enum outcome schedule(const struct installer *in, const struct record *r,
 			     uint64_t serial, bool missed)
 {
 	bool exists = tree_stat(r->installed.release.target.path).st_mode != 0;
+	struct state *s = in->records.state;
+	int64_t pauses = tree_stat(state_path(s, WAITED)).st_size;
+	int64_t up_ms = clock_ms() - in->started_ms;
 
-	if (decide_awaits_disk(r, missed, exists, clock_ms() - in->started_ms))
+	if (decide_awaits_disk(r, missed, exists,
+			       MAX(up_ms, pauses * DISK_PAUSE_MS))) {
+		(void)!state_append(s, WAITED, ".", 1);
 		return OUTCOME_DEFERRED;
+	}
 	return install_is_postponed(in, r, serial) ? OUTCOME_POSTPONED
 						   : OUTCOME_ACCEPTED;
 }
@@ -104,6 +114,7 @@ static void consider(struct installer *in, const struct request *q,
 		SAY("%s: %s", r->name,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
 							: r->result.error);
+		unlink(state_path(in->records.state, WAITED));
 		reply->reboots = q->claims.gone_back && run_expects_shutdown();
 	}
 	if (reply->outcome == OUTCOME_REFUSED)

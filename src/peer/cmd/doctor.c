@@ -628,7 +628,8 @@ static void examine(const struct config *c, const char *config_path,
 
 int doctor_run(const struct options *o)
 {
-	struct findings f = { .json = o->json };
+	struct findings f = { .json = o->json,
+			      .listen_given = o->listen_given };
 
 	examine(&o->config, o->config_path, &f);
 	return findings_print(&f);

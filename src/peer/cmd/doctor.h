@@ -34,6 +34,7 @@ struct findings {
 	bool faults;      /* only what is wrong, once for each cure */
 	const char *cure; /* of the last of those */
 	size_t wrong;
+	bool listen_given; /* so no daemon's address may replace it */
 	struct addr
 		daemon; /* as advertised by the one that has [peer] listen */
 	/* A daemon that may have got its address as an option. */

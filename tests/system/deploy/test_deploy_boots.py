@@ -103,7 +103,7 @@ def test_a_release_reboots_a_machine_without_neighbors_three_times(net):
     assert "forgets its state" in fleet.wait_error(release)
     Outcome(host.deploy("status", "--json")).expect("1 failed")
     fleet.applies(fleet.target("app"), "2")
-    wait_until(lambda: not host.stored("tries"))
+    wait_until(lambda: [v.split()[0] for v in host.stored("tries").values()] == ["0"])
 
 
 def test_only_a_missed_release_waits_for_its_disk(net):
@@ -112,14 +112,14 @@ def test_only_a_missed_release_waits_for_its_disk(net):
     disk.mkdir(0o755)
     fleet.applies(fleet.target("app", path=disk / "app"), "1")
 
-    def boot_without_the_disk(text):
+    def boot_without_the_disk(text, said="waiting for its disk"):
         host.stop_agent()
         disk.rename(away)
         offer(fleet, text, path=disk / "app")
         host.down()
         host.up()
         host.start_agent()
-        wait_until(lambda: "waiting for its disk" in host.agent.err())
+        wait_until(lambda: said in host.agent.err())
 
     boot_without_the_disk("2")
     fleet.applies(fleet.target("other"), "1")
@@ -128,3 +128,10 @@ def test_only_a_missed_release_waits_for_its_disk(net):
     wait_until(lambda: (disk / "app").read_text() == "2")
     boot_without_the_disk("3")
     fleet.applies(fleet.target("app", path=disk / "app"), "4")
+
+    # Earlier boots have used up the two minutes.
+    shutil.rmtree(away)
+    (host.directory / "agent/waited").write_text("." * 59)
+    boot_without_the_disk("5", "app: applied")
+    assert "waiting for its disk" in host.agent.err()
+    wait_until(lambda: not (host.directory / "agent/waited").exists())

@@ -85,8 +85,9 @@ def test_doctor_checks_the_address_that_the_daemon_got_as_an_option(network, net
     env |= {f"SEEDPEER_SEEDS_NODE{n}": f"{network.address(0)}:{5344 + n}" for n in (1, 2, 3)}
     options = re.search(r"`seedpeer-peer (.*?)`", recipe)[1].split()
 
-    def wrong():
-        done = net.run(*network.prefix(1), PEER, "-c", "/dev/null", "doctor", "--json", env=env)
+    def wrong(*more):
+        done = net.run(*network.prefix(1), PEER, "-c", "/dev/null", "doctor", "--json", *more,
+                       env=env)
         found = [json.loads(line) for line in done.stdout.splitlines()]
         return done.returncode, [f["about"] for f in found if f["finding"] == "wrong"]
 
@@ -94,6 +95,7 @@ def test_doctor_checks_the_address_that_the_daemon_got_as_an_option(network, net
              for n in (1, 2, 3)]
     daemon = net.start([*network.prefix(1), PEER, "-c", "/dev/null", *options], "daemon", env=env)
     wait_until(lambda: wrong() == (0, []), 30, "doctor finds nothing wrong")
+    assert wrong("--listen=127.0.0.1:0")[0] == 10
     assert seeds[2].ends() == 0
     assert wrong() == (10, ["seed node3"])
     assert daemon.ends() == 0

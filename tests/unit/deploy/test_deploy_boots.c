@@ -45,7 +45,7 @@ TEST(tries_count_for_one_release)
 		uint64_t boots, next;
 	} rows[] = { { NULL, 1, 1 },   { NULL, 2, 2 },   { NULL, 3, 1 },
 		     { "2 77", 3, 3 }, { "3 77", 9, 4 }, { "3 76", 9, 1 },
-		     { "junk", 9, 1 } };
+		     { "junk", 9, 1 }, { "0 77", 9, 0 }, { "0 76", 9, 1 } };
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
 		assert_int_equal(
@@ -106,4 +106,26 @@ TEST(the_pauses_for_a_disk_do_not_grow)
 		offer_note(&o, OUTCOME_DEFERRED, &o, 0);
 	assert_int_equal(o.retry.due_ms, 2000);
 	assert_ptr_equal(offer_choose(&o, 0), &o);
+}
+
+TEST(missed_releases_keep_their_order_while_one_waits_for_its_disk)
+{
+	static struct offer o[3] = {
+		{ .release = { .name = "app", .serial = 2 }, .next = &o[2] },
+		{ .release = { .name = "data", .serial = 3 }, .next = &o[2] },
+		{ .release = { .name = "data", .serial = 1 } }
+	};
+
+	for (size_t i = 0; i < COUNT_OF(o); i++) {
+		o[i].outcome = OUTCOME_ACCEPTED;
+		o[i].stable = true;
+		o[i].missed = i != 1;
+	}
+	offer_note(&o[2], OUTCOME_DEFERRED, o, 0);
+	assert_ptr_equal(offer_choose(o, 0), &o[2]);
+	o[0].missed = false;
+	assert_ptr_equal(offer_choose(o, 0), &o[0]);
+	o[0].missed = true;
+	o[0].next = &o[1]; /* a fresh push replaces the one that waits */
+	assert_ptr_equal(offer_choose(o, 0), &o[0]);
 }
