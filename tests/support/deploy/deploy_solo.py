@@ -80,10 +80,10 @@ class Solo(Fleet):
         assert snapshot(self.root) == before
         return error
 
-    def offer(self, release):
-        """Writes a stable release as any member can."""
+    def offer(self, release, stage="stable"):
+        """Writes a release as any member can."""
         for key, data in (("file~seedpeer.deploy.content", release.content),
-                          ("seedpeer.deploy.release", f"stable\n{release.text}".encode())):
+                          ("seedpeer.deploy.release", f"{stage}\n{release.text}".encode())):
             done = self.first.run("--put", f"{key}.{release.name}.{release.serial}",
                                   "--file", "-", input=data)
             assert done.returncode == 0, done.stderr

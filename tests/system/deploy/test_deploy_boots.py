@@ -34,9 +34,9 @@ def thaw(host, image, configuration=False):
         shutil.copy(image / "notice.lock", host.directory)
 
 
-def offer(fleet, text, **keys):
+def offer(fleet, text, stage="stable", **keys):
     release = Release(fleet.target("app", **keys), entry("f", ".", text, "600"), fleet.key)
-    fleet.offer(release)
+    fleet.offer(release, stage)
     return release
 
 
@@ -106,16 +106,35 @@ def test_a_release_reboots_a_machine_without_neighbors_three_times(net):
     wait_until(lambda: [v.split()[0] for v in host.stored("tries").values()] == ["0"])
 
 
+@pytest.mark.hosts
+def test_a_reboot_counts_although_its_release_was_committed(net):
+    fleet = Solo(net)
+    host, image, systemd = fleet.first, fleet.work / "image", Systemd(fleet.work)
+    (host.directory / "notice.lock").touch()
+    freeze(host, image)
+    offer(fleet, "1", reload=systemd.schedule(60), stay_connected="no")
+    for _ in range(3):
+        systemd.start(host)
+        wait_until(lambda: "app: applied" in host.agent.err(), 30)
+        host.stop_agent()
+        systemd.logind.write_text("")
+        fleet.app.unlink()
+        thaw(host, image)
+    systemd.start(host)
+    wait_until(lambda: "forgets its state" in host.agent.err(), 30)
+    assert not fleet.app.exists()
+
+
 def test_only_a_missed_release_waits_for_its_disk(net):
     fleet = Solo(net)
     host, disk, away = fleet.first, fleet.root / "disk", fleet.work / "away"
     disk.mkdir(0o755)
     fleet.applies(fleet.target("app", path=disk / "app"), "1")
 
-    def boot_without_the_disk(text, said="waiting for its disk"):
+    def boot_without_the_disk(text, said="waiting for its disk", stage="stable"):
         host.stop_agent()
         disk.rename(away)
-        offer(fleet, text, path=disk / "app")
+        offer(fleet, text, stage, path=disk / "app")
         host.down()
         host.up()
         host.start_agent()
@@ -135,3 +154,7 @@ def test_only_a_missed_release_waits_for_its_disk(net):
     boot_without_the_disk("5", "app: applied")
     assert "waiting for its disk" in host.agent.err()
     wait_until(lambda: not (host.directory / "agent/waited").exists())
+
+    shutil.rmtree(away)
+    boot_without_the_disk("6", "app: applied", "trial a")
+    assert "waiting for its disk" not in host.agent.err()

@@ -6,6 +6,18 @@
 
 #define ME 1000
 #define OTHER 1001
+#define FS_GROUP 64123
+
+/* The Makefile wraps the real function with this. */
+int __wrap_getgroups(int size, gid_t groups[]);
+
+int __wrap_getgroups(int size, gid_t groups[])
+{
+	assert_true(size >= 2);
+	groups[0] = FS_GROUP;
+	groups[1] = FS_GROUP + 1;
+	return 2;
+}
 
 TEST(only_the_whole_addition_of_the_kubelet_is_ignored)
 {
@@ -41,6 +53,8 @@ TEST(it_is_ignored_only_in_a_pod_that_has_the_group)
 	assert_int_equal(setenv("KUBERNETES_SERVICE_HOST", "", 1), 0);
 	assert_int_equal(modes_judged(&st), st.st_mode);
 	assert_int_equal(setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1", 1), 0);
+	assert_int_equal(modes_judged(&st), S_IFREG | 0600);
+	st.st_gid = FS_GROUP;
 	assert_int_equal(modes_judged(&st), S_IFREG | 0600);
 	st.st_gid = (gid_t)-2;
 	assert_int_equal(modes_judged(&st), st.st_mode);

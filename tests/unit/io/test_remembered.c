@@ -76,6 +76,18 @@ TEST(the_newest_copy_wins_in_any_folder)
 	}
 }
 
+TEST(only_a_pod_reads_a_copy_that_its_group_may_write)
+{
+	for (size_t copy = 0; copy < COPIES; copy++)
+		put(copy, 1 + (int)copy);
+	assert_int_equal(chmod(paths[2], 0664), 0);
+	assert_remembers("127.0.0.2");
+	assert_int_equal(setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1", 1), 0);
+	assert_remembers("127.0.0.3");
+	assert_int_equal(unsetenv("KUBERNETES_SERVICE_HOST"), 0);
+	assert_int_equal(chmod(paths[2], 0644), 0);
+}
+
 TEST(only_an_answer_of_the_name_server_replaces_a_copy)
 {
 	struct addresses a = { 1, { { { 127, 0, 0, 9 }, .family = ADDR_V4 } } };
