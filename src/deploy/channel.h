@@ -33,7 +33,7 @@ struct reply {
 	uint64_t attempted; /* with REPLY_TARGET: the serial last tried */
 	int64_t review_ms;  /* when a rollback may have changed a result */
 	struct mark mark;   /* of the state */
-	bool reboots;       /* after an installation, if claims.gone_back */
+	bool reboots;       /* a shutdown is due; set only with gone_back */
 };
 
 enum { KEEPER_REPORT, KEEPER_ASK };
@@ -44,7 +44,7 @@ struct keeper_request {
 	uint64_t refusals;         /* changes when a seed refuses the key */
 	char text[REPORT_MAX + 1]; /* any machine's report; the daemon's run */
 	char name[ABOUT_NAME_MAX + 1]; /* of the daemon */
-	bool forgets; /* the folder of the configuration does */
+	bool forgets; /* the configuration's folder forgets at each boot */
 };
 
 struct keeper_reply {

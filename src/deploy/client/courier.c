@@ -309,6 +309,9 @@ static bool install(struct courier *c, const struct release *r,
 	report->tried = false;
 	if (!request(c, REQUEST_INSTALL, r->text, reply))
 		return false;
+	FORMAT(value.text, "1 %" PRIu64, r->serial);
+	if (number == 0 && reply->reboots && !correct(c, key, value.text))
+		session_warn(&c->s);
 	report->reboots = reply->reboots;
 	report->tried = !reply->reboots;
 	return true;

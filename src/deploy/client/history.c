@@ -2,8 +2,7 @@
 
 #include "io/os/clock.h"
 
-#define CATCH_UP_MS 5000 /* for the releases of the first neighbor */
-#define SETTLE_MS 10000  /* for its count of boots */
+#define SETTLE_MS 10000 /* for the first neighbor's count of boots */
 #define LOOK_PAUSE_MS 60000
 
 static uint64_t figure(const struct history *h, const char *name)
@@ -36,11 +35,10 @@ void history_look(struct history *h, const struct listing *values)
 	}
 	if (h->linked_ms == 0 && figure(h, "neighbors") > 0)
 		h->linked_ms = now_ms;
-	a->catches_up = h->linked_ms > h->first_ms &&
-			now_ms < h->linked_ms + CATCH_UP_MS;
-	if (a->catches_up)
+	if (now_ms < h->first_ms + DISK_WAIT_MS)
 		a->boot_ms = clock_wall_ms() - (now_ms - h->first_ms) +
-			     (int64_t)figure(h, "clock_behind_ms");
+			     (int64_t)figure(h, "clock_behind_ms") -
+			     (int64_t)figure(h, "clock_ahead_ms");
 }
 
 bool history_count(struct history *h, const struct listing *values,

@@ -9,7 +9,7 @@
 struct reporter {
 	int keeper;
 	bool changed; /* set by the courier: the values may have changed */
-	bool forgets; /* likewise; see struct keeper_request */
+	bool forgets; /* set by the courier; see struct keeper_request */
 	int64_t list_ms;
 	uint64_t refusals;
 	struct listing values;

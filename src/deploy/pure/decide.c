@@ -153,7 +153,7 @@ const struct target *decide_restoring(const struct record *r, enum step step)
 }
 
 /* logind also reports dry runs and sleep, and keeps an action that is over. */
-bool decide_shutdown_near(const char *answer, int64_t now_ms)
+bool decide_shutdown_near(const char *answer, int64_t now_ms, int64_t near_ms)
 {
 	static const char *const actions[] = { "reboot", "soft-reboot",
 					       "kexec",  "poweroff",
@@ -166,7 +166,7 @@ bool decide_shutdown_near(const char *answer, int64_t now_ms)
 		if (at != NULL && text_skip(&at, "\"") &&
 		    text_skip(&at, actions[i]) && text_skip(&at, "\" ") &&
 		    text_number(&at, INT64_MAX, &due_us) &&
-		    llabs((int64_t)due_us / 1000 - now_ms) < SHUTDOWN_NEAR_MS)
+		    llabs((int64_t)due_us / 1000 - now_ms) < near_ms)
 			return true;
 	}
 	return strstr(answer, "b true") != NULL;

@@ -10,6 +10,7 @@
 #define INTERRUPTIONS_MAX 3
 #define PAUSE_MIN_MS 1000
 #define PAUSE_MAX_MS 3600000
+#define REBOOT_LOOP_MS 1800000  /* a later reboot may be a nightly one */
 #define SHUTDOWN_NEAR_MS 180000 /* a push waits for 300 s by default */
 
 /* The root process's answer to a release, which decides about a retry. */
@@ -31,7 +32,7 @@ struct claims {
 	uint64_t behind_ms; /* of this clock, compared with its neighbors */
 	uint64_t backlog;   /* the newest stable serial for this machine */
 	bool missed;        /* the release was pushed before this boot */
-	bool gone_back;     /* the state has, since the previous boot */
+	bool gone_back;     /* the state is as the previous boot found it */
 };
 
 /* The inputs of decide_admission. The root process reads them from its own
@@ -83,10 +84,10 @@ bool decide_swapped(const struct record *r, struct sighting path,
 		    struct sighting staged);
 /* Returns the target whose step loads or tests restored content, or NULL. */
 const struct target *decide_restoring(const struct record *r, enum step step);
-/* Returns whether logind is delaying a shutdown, or has scheduled one for about
- * now. It answers, for example, `b false`, then `(st) "reboot" MICROSECONDS`.
- */
-bool decide_shutdown_near(const char *answer, int64_t now_ms);
+/* Returns whether logind is delaying a shutdown, or has scheduled one within
+ * near_ms of now. It answers, for example, `b false`, then
+ * `(st) "reboot" MICROSECONDS`. */
+bool decide_shutdown_near(const char *answer, int64_t now_ms, int64_t near_ms);
 /* Returns whether a final failure gets another try, because a release that was
  * already waiting then has now changed the machine. */
 bool decide_second_chance(const struct record *failed, uint64_t changed_serial);

@@ -76,9 +76,7 @@ struct offer *offer_choose(struct offer *list, int64_t now_ms)
 
 bool offer_is_missed(const struct arrival *a, uint64_t serial)
 {
-	return a->booted &&
-	       (a->first ||
-		(a->catches_up && (int64_t)(serial / 1000) < a->boot_ms));
+	return a->booted && (a->first || (int64_t)(serial / 1000) < a->boot_ms);
 }
 
 uint64_t offer_backlog(const struct offer *list)

@@ -13,7 +13,7 @@ struct offer {
 	struct backoff retry, report;
 	uint64_t fetched, reported; /* bytes of its content */
 	uint64_t backlog;           /* at its last try; see struct claims */
-	bool missed;                /* likewise */
+	bool missed;                /* see offer_is_missed */
 	bool last; /* the push cannot move on to other machines */
 	struct offer *next;
 };
@@ -22,8 +22,7 @@ struct offer {
 struct arrival {
 	bool booted;     /* the daemon has started anew, not only the agent */
 	bool first;      /* there was no earlier listing */
-	bool catches_up; /* the first neighbor came later, and only just now */
-	int64_t boot_ms; /* since 1970; set only with `catches_up` */
+	int64_t boot_ms; /* since 1970, corrected by the neighbors' clocks */
 };
 
 /* Returns the offer that is due first, or NULL. The list has the releases of a
@@ -31,7 +30,7 @@ struct arrival {
  * Stable releases go in the order of their pushes, unless a download stalls. */
 struct offer *offer_choose(struct offer *list, int64_t now_ms);
 /* Returns whether a stable release that appears now was pushed before the boot.
- * The clock matters only while the values of a late neighbor arrive. */
+ * The clock matters only after the first listing. */
 bool offer_is_missed(const struct arrival *a, uint64_t serial);
 /* Returns the newest serial among the stable offers that are not refused. */
 uint64_t offer_backlog(const struct offer *list);

@@ -137,7 +137,8 @@ static bool pass_reboot(struct installer *in, struct record *r,
 {
 	struct record next;
 
-	if (*t->steps[STEP_RELOAD] == '\0' || !run_expects_shutdown())
+	if (*t->steps[STEP_RELOAD] == '\0' ||
+	    !run_expects_shutdown(SHUTDOWN_NEAR_MS))
 		return true;
 	next = *r;
 	next.resume = resume;

@@ -28,7 +28,7 @@ struct mark_file mark_renew(int fd, const char *folder, const char *signers)
 	}
 	crypto_random(&new.mark.left, sizeof new.mark.left);
 	FORMAT(new.signers, "%s", signers);
-	return pwrite(fd, &new, sizeof new, 0) == sizeof new &&files_sync(fd)
-		       ? new
-		       : (struct mark_file){ 0 };
+	if (pwrite(fd, &new, sizeof new, 0) != sizeof new || !files_sync(fd))
+		return (struct mark_file){ 0 };
+	return new;
 }

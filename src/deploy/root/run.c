@@ -89,7 +89,7 @@ void run_await_boot(void)
 	ask_systemd("--wait");
 }
 
-static bool is_shutdown_near(void)
+static bool is_shutdown_near(int64_t near_ms)
 {
 	char *argv[] = { "busctl",
 			 "get-property",
@@ -103,13 +103,13 @@ static bool is_shutdown_near(void)
 
 	return access("/run/systemd/seats", F_OK) == 0 &&
 	       run_program(argv, NULL, 0, LOGIND_TIMEOUT_MS, answer) &&
-	       decide_shutdown_near(answer, clock_wall_ms());
+	       decide_shutdown_near(answer, clock_wall_ms(), near_ms);
 }
 
 /* logind comes first, because it hands a shutdown over to systemd. */
-bool run_expects_shutdown(void)
+bool run_expects_shutdown(int64_t near_ms)
 {
-	return is_shutdown_near() || ask_systemd(NULL);
+	return is_shutdown_near(near_ms) || ask_systemd(NULL);
 }
 
 void run_await_shutdown(void)
@@ -117,7 +117,7 @@ void run_await_shutdown(void)
 	int64_t deadline_ms = clock_ms() + SHUTDOWN_WAIT_MS;
 
 	while (!ask_systemd(NULL)) {
-		if (!run_expects_shutdown())
+		if (!run_expects_shutdown(SHUTDOWN_NEAR_MS))
 			return;
 		if (clock_ms() >= deadline_ms) {
 			SAY("the shutdown has not begun; continuing without "

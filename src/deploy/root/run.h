@@ -21,9 +21,9 @@ void run_await_boot(void);
 bool run_is_shutting_down(void);
 /* Makes each later program end as at its timeout, once fd is readable. */
 void run_stop_at(int fd);
-/* Returns whether a shutdown has begun, or is due within three minutes. */
-bool run_expects_shutdown(void);
-/* Exits once such a shutdown begins. Returns if there is none, if it is
+/* Returns whether a shutdown has begun, or is due within near_ms. */
+bool run_expects_shutdown(int64_t near_ms);
+/* Exits once a near shutdown begins. Returns if there is none, if it is
  * cancelled, or after four minutes. */
 void run_await_shutdown(void);
 /* Exits during a shutdown, when a failure says nothing about the release. The

@@ -115,7 +115,8 @@ static void consider(struct installer *in, const struct request *q,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
 							: r->result.error);
 		unlink(state_path(in->records.state, WAITED));
-		reply->reboots = q->claims.gone_back && run_expects_shutdown();
+		reply->reboots = q->claims.gone_back &&
+				 run_expects_shutdown(REBOOT_LOOP_MS);
 	}
 	if (reply->outcome == OUTCOME_REFUSED)
 		FORMAT(reply->result.error, "%s", error_text());

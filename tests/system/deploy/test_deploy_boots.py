@@ -112,8 +112,10 @@ def test_a_reboot_counts_although_its_release_was_committed(net):
     host, image, systemd = fleet.first, fleet.work / "image", Systemd(fleet.work)
     (host.directory / "notice.lock").touch()
     freeze(host, image)
-    offer(fleet, "1", reload=systemd.schedule(60), stay_connected="no")
-    for _ in range(3):
+    quiet = fleet.work / "quiet"
+    offer(fleet, "1", reload=f"[ -e {quiet} ] || {{ {systemd.schedule(600)}; }}")
+    for boot in range(5):  # The second is quiet, so the count begins anew.
+        quiet.touch() if boot == 1 else quiet.unlink(missing_ok=True)
         systemd.start(host)
         wait_until(lambda: "app: applied" in host.agent.err(), 30)
         host.stop_agent()

@@ -62,12 +62,9 @@ TEST(only_a_release_from_before_the_boot_is_missed)
 	} rows[] = {
 		{ { .booted = true, .first = true }, true },
 		{ { .first = true }, false },
-		{ { .booted = true, .boot_ms = 9000 }, false },
-		{ { .booted = true, .catches_up = true, .boot_ms = 1001 },
-		  true },
-		{ { .booted = true, .catches_up = true, .boot_ms = 1000 },
-		  false },
-		{ { .catches_up = true, .boot_ms = 1001 }, false },
+		{ { .booted = true, .boot_ms = 1001 }, true },
+		{ { .booted = true, .boot_ms = 1000 }, false },
+		{ { .boot_ms = 1001 }, false },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)

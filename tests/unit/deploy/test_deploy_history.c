@@ -11,7 +11,8 @@ static struct world {
 	struct session session;
 	struct history history;
 	int64_t now_ms;
-	uint64_t neighbors, behind_ms;
+	uint64_t neighbors;
+	int64_t behind_ms;
 } w;
 
 /* The Makefile wraps the real functions with these. */
@@ -35,7 +36,11 @@ uint64_t __wrap_network_figure(seedpeer *p, const char *command,
 {
 	(void)p;
 	assert_string_equal(command, "status local");
-	return strcmp(name, "neighbors") == 0 ? w.neighbors : w.behind_ms;
+	if (strcmp(name, "neighbors") == 0)
+		return w.neighbors;
+	return (strcmp(name, "clock_behind_ms") == 0) == (w.behind_ms > 0)
+		       ? (uint64_t)llabs(w.behind_ms)
+		       : 0;
 }
 
 static void boot(void)
@@ -116,12 +121,13 @@ TEST(a_late_neighbor_brings_missed_releases)
 {
 	/* The agent starts at 50 s by its clock, and is linked 30 s later. */
 	static const struct {
-		int64_t later_ms;
-		uint64_t behind_ms, dated_ms;
+		int64_t later_ms, behind_ms;
+		uint64_t dated_ms;
 		bool missed;
-	} rows[] = { { 0, 0, 49999, true },    { 0, 0, 50000, false },
-		     { 4999, 0, 49999, true }, { 5000, 0, 49999, false },
-		     { 0, 9000, 58999, true }, { 0, 9000, 59000, false } };
+	} rows[] = { { 0, 0, 49999, true },     { 0, 0, 50000, false },
+		     { 60000, 0, 49999, true }, { 60000, 0, 50000, false },
+		     { 0, -9000, 40999, true }, { 0, -9000, 41000, false },
+		     { 0, 9000, 58999, true },  { 0, 9000, 59000, false } };
 	static const struct listing none;
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
