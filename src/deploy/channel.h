@@ -33,7 +33,7 @@ struct reply {
 	uint64_t attempted; /* with REPLY_TARGET: the serial last tried */
 	int64_t review_ms;  /* when a rollback may have changed a result */
 	struct mark mark;   /* of the state */
-	bool reboots;       /* a shutdown is due; set only with gone_back */
+	bool reboots; /* this installation, or an earlier run, may reboot */
 };
 
 enum { KEEPER_REPORT, KEEPER_ASK };

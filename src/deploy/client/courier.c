@@ -39,6 +39,7 @@ struct courier {
 	struct key content; /* of the chosen offer */
 	struct claims claims;
 	struct history history;
+	bool reboots; /* a shutdown was due when the agent started */
 	struct backoff publication;
 	bool wrote; /* in the last publication, so another must follow */
 	int64_t wake_ms, inspection_ms, slice_end_ms;
@@ -57,6 +58,7 @@ static struct report *report_for(struct courier *c, const char *name,
 			return r;
 	r = allocated(malloc(sizeof *r));
 	*r = (struct report){ .result = *stored, .next = c->reports };
+	r->reboots = c->reboots;
 	FORMAT(r->name, "%s", name);
 	c->reports = r;
 	result_decode(
@@ -284,6 +286,7 @@ static bool install(struct courier *c, const struct release *r,
 	struct report *report = report_for(c, r->name, &reply->result);
 	struct key key = key_of_tries(r->name, c->s.self.about.name), value;
 	uint64_t boots, number;
+	bool ok;
 
 	/* The release may reboot before a neighbor is found. */
 	if (network_list(c->s.peer, c->patterns, &c->values) &&
@@ -307,14 +310,14 @@ static bool install(struct courier *c, const struct release *r,
 	if (c->claims.gone_back && !correct(c, key, value.text))
 		session_warn(&c->s);
 	report->tried = false;
-	if (!request(c, REQUEST_INSTALL, r->text, reply))
-		return false;
+	ok = request(c, REQUEST_INSTALL, r->text, reply);
+	/* A shutdown may end the root process before it replies. */
+	report->reboots = !ok || reply->reboots;
+	report->tried = !report->reboots;
 	FORMAT(value.text, "1 %" PRIu64, r->serial);
-	if (number == 0 && reply->reboots && !correct(c, key, value.text))
+	if (number == 0 && report->reboots && !correct(c, key, value.text))
 		session_warn(&c->s);
-	report->reboots = reply->reboots;
-	report->tried = !reply->reboots;
-	return true;
+	return ok;
 }
 
 /* Installs an accepted release, if its content is here. */
@@ -521,6 +524,7 @@ void courier_run(int channel, int keeper, const char *config, const char *state)
 	 * configuration. */
 	request(&c, REQUEST_ADMIT, "", &ready);
 	c.history = (struct history){ &c.s, state, .marks = { ready.mark } };
+	c.reboots = ready.reboots;
 	reporter_start(&c.reporter, keeper);
 	session_run(&c.s, serve, &c);
 }

@@ -15,6 +15,7 @@ struct installer {
 	const struct lifeline *lifeline;
 	int64_t started_ms;
 	struct mark mark; /* of the state */
+	bool reboots;     /* a shutdown was due at the start */
 };
 
 /* Returns whether a release that was never judged still awaits its line. */

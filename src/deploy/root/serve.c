@@ -106,6 +106,9 @@ static void consider(struct installer *in, const struct request *q,
 		reply->outcome =
 			schedule(in, r, release.serial, q->claims.missed);
 	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_INSTALL) {
+		bool watched = q->claims.gone_back &&
+			       !run_expects_shutdown(REBOOT_LOOP_MS);
+
 		r = r != NULL ? r
 			      : records_add(&in->records, release.name, NULL);
 		SAY("%s: installing %s, signed by %s", r->name, release.version,
@@ -115,8 +118,8 @@ static void consider(struct installer *in, const struct request *q,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
 							: r->result.error);
 		unlink(state_path(in->records.state, WAITED));
-		reply->reboots = q->claims.gone_back &&
-				 run_expects_shutdown(REBOOT_LOOP_MS);
+		reply->reboots =
+			watched && run_expects_shutdown(REBOOT_LOOP_MS);
 	}
 	if (reply->outcome == OUTCOME_REFUSED)
 		FORMAT(reply->result.error, "%s", error_text());
@@ -134,6 +137,7 @@ static bool answer(struct installer *in, int64_t retry_ms)
 	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
 	reply.mark = in->mark;
+	reply.reboots = in->reboots;
 	if (q.kind != REQUEST_INSPECT)
 		consider(in, &q, &reply);
 	else if (!inspect(in))
@@ -198,6 +202,7 @@ bool serve_courier(int channel, int responder, int stop_fd,
 	notify_ready();
 	in.mark = mark_state(&in.records);
 	run_await_boot();
+	in.reboots = run_expects_shutdown(REBOOT_LOOP_MS);
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
 		if (r->resume != RESUME_NOTHING) {
 			install_resume(&in, r);

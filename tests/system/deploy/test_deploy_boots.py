@@ -94,9 +94,15 @@ def test_a_release_reboots_a_machine_without_neighbors_three_times(net):
     host, image, systemd = fleet.first, fleet.work / "image", Systemd(fleet.work)
     (host.directory / "notice.lock").touch()
     freeze(host, image)
-    release = offer(fleet, "1", reload=systemd.reboot)
-    for _ in range(3):
-        assert systemd.start(host).wait(60) == 0
+    quiet = fleet.work / "quiet"
+    release = offer(fleet, "1", reload=f"[ -e {quiet} ] || {{ {systemd.reboot}; }}")
+    for boot in range(5):  # The second is quiet, so the count begins anew.
+        quiet.touch() if boot == 1 else quiet.unlink(missing_ok=True)
+        agent = systemd.start(host)
+        if boot == 1:
+            wait_until(lambda: host.stored("tries") == {"app.a": f"0 {release.serial}"})
+            host.stop_agent()
+        assert agent.wait(60) == 0
         fleet.app.unlink()
         thaw(host, image)
     systemd.start(host)
@@ -112,18 +118,21 @@ def test_a_reboot_counts_although_its_release_was_committed(net):
     host, image, systemd = fleet.first, fleet.work / "image", Systemd(fleet.work)
     (host.directory / "notice.lock").touch()
     freeze(host, image)
-    quiet = fleet.work / "quiet"
-    offer(fleet, "1", reload=f"[ -e {quiet} ] || {{ {systemd.schedule(600)}; }}")
-    for boot in range(5):  # The second is quiet, so the count begins anew.
-        quiet.touch() if boot == 1 else quiet.unlink(missing_ok=True)
+    offer(fleet, "1", reload=systemd.schedule(600))
+    fleet.offer(Release(fleet.target("other"), entry("f", ".", "1", "600"), fleet.key))
+    for _ in range(3):
         systemd.start(host)
-        wait_until(lambda: "app: applied" in host.agent.err(), 30)
+        wait_until(lambda: "other: applied" in host.agent.err(), 30)
+        host.stop_agent()
+        systemd.start(host)  # before the reboot
+        wait_until(lambda: "is ready" in host.agent.err(), 30)
         host.stop_agent()
         systemd.logind.write_text("")
         fleet.app.unlink()
         thaw(host, image)
     systemd.start(host)
     wait_until(lambda: "forgets its state" in host.agent.err(), 30)
+    wait_until(lambda: "other: applied" in host.agent.err(), 30)
     assert not fleet.app.exists()
 
 

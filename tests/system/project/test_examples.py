@@ -575,6 +575,7 @@ class Operator:
             "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates",
             "systemd-run")}
         scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
+                    "dpkg-deb": "echo installed seedpeer any",
                     "dpkg-query": "echo installed seedpeer any",
                     "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
                     "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}

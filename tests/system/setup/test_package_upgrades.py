@@ -198,7 +198,8 @@ class Till(Machine):
         steps = dict(re.findall(r"^(\w+) = (.*)", target.replace("/opt", str(self.folder)), re.M))
         return self.run(f"rm -rf stage {steps['path']}; mkdir -p stage{'/new' * (len(debs) > 1)}; "
                         f"cp {' '.join(debs)} stage/new; cd stage; {steps['prepare']}; "
-                        f"mv new {steps['path']}; {steps['reload']}",
+                        f"mv new {steps['path']}; {steps['reload']}; "
+                        f"{steps['health'].replace('seedpeer-peer status', ':')}",
                         NEW=str(self.folder / "stage/new"))
 
     def versions(self):
