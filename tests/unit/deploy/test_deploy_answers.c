@@ -32,7 +32,7 @@ static struct world {
 	char published[256];
 } w;
 
-/* The Makefile wraps the real function with this. */
+/* tests/rules.mk wraps the real function with this. */
 int64_t __wrap_clock_ms(void);
 
 int64_t __wrap_clock_ms(void)

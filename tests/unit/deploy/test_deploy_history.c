@@ -15,7 +15,7 @@ static struct world {
 	int64_t behind_ms;
 } w;
 
-/* The Makefile wraps the real functions with these. */
+/* tests/rules.mk wraps the real functions with these. */
 int64_t __wrap_clock_ms(void);
 int64_t __wrap_clock_wall_ms(void);
 uint64_t __wrap_network_figure(seedpeer *p, const char *command,

@@ -1,4 +1,4 @@
-/* The answers of the root process. The Makefile links respond.c without the
+/* The answers of the root process. tests/rules.mk links respond.c without the
  * files that read the disk or run commands; this file stands in for those. */
 #include "deploy/root/respond.h"
 
@@ -26,7 +26,7 @@ struct packet {
 	char text[256];
 };
 
-/* The Makefile wraps the real function with this. */
+/* tests/rules.mk wraps the real function with this. */
 int64_t __wrap_clock_ms(void);
 
 /* Time stands still, and far ahead, so that no wait is cut short. */

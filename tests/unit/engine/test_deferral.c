@@ -22,7 +22,7 @@ static const struct identity self = {
 static uint64_t last_seq;
 static bool was_deferred;
 
-/* The Makefile wraps the real function with this. */
+/* tests/rules.mk wraps the real function with this. */
 enum err __wrap_publisher_send_for(struct member *me, const struct proxy *proxy,
 				   const struct line *lines, size_t n,
 				   struct range *said);

@@ -1,5 +1,5 @@
-/* What the daemon tells a program about a published message. The Makefile wraps
- * the hub, the journal and the publisher with the functions here. */
+/* What the daemon tells a program about a published message. tests/rules.mk
+ * wraps the hub, the journal and the publisher with the functions here. */
 #include "engine/gateway/rpc_publish.h"
 
 #include "test.h"

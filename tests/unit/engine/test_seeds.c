@@ -9,7 +9,7 @@
 
 #define TIMEOUT_MS 3000
 
-/* The Makefile puts these in front of the real ones. */
+/* tests/rules.mk puts these in front of the real ones. */
 int __wrap_getaddrinfo(const char *host, const char *service,
 		       const struct addrinfo *hints, struct addrinfo **out);
 void __wrap_freeaddrinfo(struct addrinfo *list);

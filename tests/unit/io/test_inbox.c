@@ -210,7 +210,7 @@ FIXTURE_TEST(without_memory_bytes_stay_and_come_later)
 
 /* --- a channel that does something ------------------------------------- */
 
-/* The Makefile puts this in front of channel_open: records of a length byte
+/* tests/rules.mk puts this in front of channel_open: records of a length byte
  * and that many bytes, each but the length with its bits turned over; a length
  * of 0 is a forgery. */
 enum err __wrap_channel_open(struct channel *c, uint8_t *in, size_t n,

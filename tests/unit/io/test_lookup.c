@@ -15,7 +15,7 @@
 #define NOBODY 65534
 #define PATIENT INT32_MAX
 
-/* The Makefile wraps the real function with this. */
+/* tests/rules.mk wraps the real function with this. */
 enum err __wrap_sock_resolve(const char *host, uint16_t port,
 			     struct addr out[SOCK_RESOLVE_MAX], size_t *n);
 

@@ -8,7 +8,7 @@
 #define OTHER 1001
 #define FS_GROUP 64123
 
-/* The Makefile wraps the real function with this. */
+/* tests/rules.mk wraps the real function with this. */
 int __wrap_getgroups(int size, gid_t groups[]);
 
 int __wrap_getgroups(int size, gid_t groups[])

@@ -7,7 +7,7 @@
 
 #include <netdb.h>
 
-/* The Makefile wraps the real functions with these. */
+/* tests/rules.mk wraps the real functions with these. */
 int __wrap_getaddrinfo(const char *host, const char *service,
 		       const struct addrinfo *hints, struct addrinfo **out);
 void __wrap_freeaddrinfo(struct addrinfo *list);

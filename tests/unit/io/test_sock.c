@@ -367,7 +367,7 @@ TEST(resolves_a_name)
 	assert_true(n >= 1 && addr_is_loopback(&v[0]));
 }
 
-/* The Makefile puts these in front of the real ones. */
+/* tests/rules.mk puts these in front of the real ones. */
 int __wrap_getaddrinfo(const char *host, const char *service,
 		       const struct addrinfo *hints, struct addrinfo **out);
 int __real_getaddrinfo(const char *host, const char *service,
