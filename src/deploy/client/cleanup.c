@@ -4,6 +4,9 @@
 #include "io/os/clock.h"
 
 #define PAUSED "trial \n"
+#define KEPT                                                               \
+	"; machines that have begun to install it keep it, unless a step " \
+	"fails"
 
 /* Decides about the key of a release or of its content. */
 static bool is_deleted(const struct listing *l, const char *key,
@@ -41,6 +44,7 @@ bool cleanup_run(seedpeer *p, const struct release *own, const struct tally *t,
 {
 	struct key key = key_of_release(KEY_RELEASE, own);
 	char patterns[256], paused[sizeof PAUSED + RELEASE_MAX];
+	bool begun = t->of[VERDICT_APPLIED] + t->of[VERDICT_NO_ANSWER] > 0;
 	struct listing l = { 0 };
 	enum cleanup which;
 	const char *text;
@@ -66,10 +70,10 @@ bool cleanup_run(seedpeer *p, const struct release *own, const struct tally *t,
 		    error_text());
 	else if (which == CLEANUP_PAUSE)
 		SAY("the release is withdrawn, but downloads continue; repeat "
-		    "the push to resume");
+		    "the push to resume" KEPT);
+	else if (t->of[VERDICT_APPLIED] < t->total && which == CLEANUP_OWN)
+		SAY("the release is withdrawn%s", begun ? KEPT : "");
 	else if (t->of[VERDICT_APPLIED] < t->total)
-		SAY(which == CLEANUP_OWN ? "the release is withdrawn"
-					 : "the release remains offered to the "
-					   "other machines");
+		SAY("the release remains offered to the other machines");
 	return ok;
 }

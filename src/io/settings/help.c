@@ -125,12 +125,14 @@ static void add_task(struct buf *b, const struct reading *r,
 	buf_str(b, t->takes != 0 ? "\n\n" : "\n");
 	for (size_t i = 0; i < ROWS; i++) {
 		const struct row *row = &option_rows[i];
+		const char *text =
+			i == OPT_WAIT ? either(t->wait, row->text) : row->text;
 
 		if ((t->takes & OPTION_BIT(i)) == 0)
 			continue;
 		add_option(b, row, row->value,
-			   row->text != NULL ? row->text
-					     : task_named(row->name)->summary);
+			   text != NULL ? text
+					: task_named(row->name)->summary);
 		buf_char(b, '\n');
 	}
 	buf_str(b, "\nExit status: 0 success,");

@@ -60,6 +60,7 @@ struct task {
 	const char *completes; /* the kind of its operands */
 	const char *summary, *details, *example;
 	const char *statuses; /* besides 0 and 2 */
+	const char *wait;     /* explains its --wait, if that differs */
 };
 
 extern const struct row option_rows[ROWS];

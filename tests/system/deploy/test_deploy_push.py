@@ -105,10 +105,12 @@ def test_a_signal_withdraws_a_release_unless_it_is_stable(net):
         assert fleet.offered() == ["stable"]
         with held_in_upload(fleet, "upload") as push:
             push.send_signal(number)
-        assert "interrupted" in finish(push).expect("1 skipped skipped").stderr
+        said = finish(push).expect("1 skipped skipped").stderr
+        assert "interrupted" in said and "keep it" not in said
         with fleet.held_at(a, "trial") as push:
             push.send_signal(number)
-            assert "withdrawn" in finish(push).expect("1 no-answer skipped").stderr
+            said = finish(push).expect("1 no-answer skipped").stderr
+            assert "the release is withdrawn; machines that have begun" in said
         fleet.wait_status("1 ahead applied")
         assert fleet.read("app") == ["trial", "stable"] and fleet.offered() == ["stable"]
         with fleet.held_at(a, "nohup", prefix=["nohup"]) as push:
