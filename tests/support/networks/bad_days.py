@@ -7,9 +7,18 @@ A row is a function with @row. It prepares on a healthy network, calls day.begin
 results on the machines, and states with day.allow() what must cross edge's line. A column is a
 subclass of Day. Every cell also fails if a healthy link is dropped, or the line carries too much.
 
-The columns long_round_trip_MS and tcp_proxy_MS have no fault but the distance, so their cells also
-fail for any warning. Only they run the rows with @distant_row, which allow only the default times.
-Only the column slow_machine runs the rows with @bulk_row, which send megabytes of messages.
+In the columns long_round_trip_MS, a shop behind a router is 80, 300 or 650 ms from healthy servers;
+that needs /dev/net/tun. In tcp_proxy_MS, a proxy hides the delay from both kernels. They have no
+other fault, so their cells also fail for a warning, a live machine that is called absent, or an old
+value after a start. A busy machine can cause a true warning, so CI gives each step four attempts,
+and the soak test one. Only they run the rows with @distant_row, which allow only the default times.
+
+In the column slow_machine, one shop has a line of 4 Mbit/s. Only it runs the rows with @bulk_row,
+which fail if the healthy machines wait for that shop in a burst below a third of the store, or lose
+a message in a stream of three stores.
+
+In the column answering_router, a shop's router rejects connections, shows a login page, and then
+resolves every name to itself.
 """
 
 import base64

@@ -6,6 +6,7 @@ ROOT = Path(__file__).parents[3]
 FENCED = re.compile(r"^```.*?^```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (.+)$", re.M)
 RELATIVE_LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
+TERM_LINK = re.compile(r"\[[*`]*([\w-]{4,})[*`]*\]\(([^:#)]*)#([^)\s]+)\)")
 RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0.0.0
 UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))"
                         r"|(?:`|^    |[$#] )peer [a-z]")
@@ -17,18 +18,33 @@ def prose(page):
     return FENCED.sub("", page.read_text(encoding="utf-8"))
 
 
-def anchors(page):
-    """Returns the anchors that GitHub derives from the headings."""
-    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
-            for title in HEADING.findall(prose(page))}
+def sections(page):
+    """Maps the anchors that GitHub derives from the headings to their text, with subsections."""
+    text, found = prose(page).lower(), {}
+    for heading in HEADING.finditer(text):
+        level = heading[0].index(" ")
+        body = re.split(rf"(?m)^#{{1,{level}}} ", text[heading.end():])[0]
+        found.setdefault(re.sub(r"[^\w -]", "", heading[1]).replace(" ", "-"), heading[1] + body)
+    return found
 
 
 def broken_links(page):
     for link in RELATIVE_LINK.findall(prose(page)):
         path, _, anchor = link.partition("#")
         target = page.parent / path if path else page
-        if not target.exists() or (anchor and anchor not in anchors(target)):
+        if not target.exists() or (anchor and anchor not in sections(target)):
             yield link
+
+
+def moved_terms(page):
+    """Yields the links of one word that its section lacks, although the page has it elsewhere.
+    The first letters stand for a word's forms. A link may also name the page, or its subject."""
+    for term, path, anchor in TERM_LINK.findall(prose(page)):
+        target, stem = page.parent / path if path else page, term.lower().rstrip("s")[:5]
+        text = prose(target).lower()
+        known = [target.stem, text.partition("\n")[0], sections(target).get(anchor, text)]
+        if stem in text and not any(stem in place for place in known):
+            yield f"{term} ({path}#{anchor})"
 
 
 def test_all_relative_links_resolve():
@@ -42,6 +58,24 @@ def test_missing_files_and_anchors_are_detected(tmp_path):
     page.write_text("## 1. The `key`\n```\n# code\n```\n"
                     "[a](#1-the-key) [b](a.md#code) ![c](b.png) [d](https://example.org)\n")
     assert list(broken_links(page)) == ["a.md#code", "b.png"]
+
+
+def test_a_linked_term_is_still_in_its_section():
+    pages = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+    moved = [f"{page.name}: {link}" for page in pages for link in moved_terms(page)]
+    assert not moved, "\n".join(moved)
+
+
+def test_a_term_that_has_moved_is_detected(tmp_path):
+    (tmp_path / "b.md").write_text("# B\n## Old\n### Part\nIt evicts.\n## New\nIt is complete.\n")
+    page = tmp_path / "a.md"
+    page.write_text("[*complete*](b.md#old) [complete](b.md#new) [evicted](b.md#old)\n")
+    assert list(moved_terms(page)) == ["complete (b.md#old)"]
+
+
+def test_no_recipe_appends_to_the_configuration():
+    """A second run would repeat a key, which is an error."""
+    assert not [page.name for page in USER_PAGES if re.search(r">> *\S*\.ini\b", prose(page))]
 
 
 def test_the_pages_for_users_have_the_names_of_the_package():

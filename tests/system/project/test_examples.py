@@ -353,9 +353,11 @@ class Machines:
             elif text.startswith("# seedpeer-seed "):  # on a machine whose seed lists gamma
                 host = wait_until(lambda: self.seed_that_lists("gamma"))
                 reader.type(f"SEEDPEER_CONTROL_DIRECTORY=run-{host} {self.here(command)}")
+            elif text.startswith("SEEDPEER_"):  # the environment of a container
+                reader.type(self.here(f"export {' '.join(text.split())}\n"
+                                      "exec seedpeer-peer --listen 0.0.0.0:4000"))
             else:
-                assert re.match(r"# |seedpeer-peer |export ", text), (
-                    f"neither run nor listed: {text}")
+                assert re.match(r"# |seedpeer-peer ", text), f"neither run nor listed: {text}"
                 reader.type(self.here(command))
 
     def get(self, path):
