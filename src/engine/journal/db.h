@@ -102,6 +102,7 @@ struct value_changes {
 		*handled; /* one for each; NULL keeps those of the rows */
 	enum saved_state state; /* SAVED_UNKNOWN keeps that of the file */
 	struct bytes dropped; /* rows with exactly these records are deleted */
+	bool only_marks;      /* the rows have these records already */
 };
 
 /* Returns how many records a transaction may have, at least 1, so that its log
@@ -114,6 +115,8 @@ enum err MUST_CHECK db_check_room(struct db *d, uint64_t bytes);
 enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
 /* Checkpoints and truncates the log, which removes replaced data from it. */
 enum err MUST_CHECK db_empty_log(struct db *d);
+/* Does the same, but keeps a small log that has no replaced data. */
+enum err MUST_CHECK db_scrub_log(struct db *d);
 /* Writes a page to the log, without a change of the data. */
 enum err MUST_CHECK db_touch(struct db *d);
 /* Records the reason of a failure, and returns the error. */

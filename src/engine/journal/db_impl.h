@@ -97,6 +97,7 @@ struct db {
 	int64_t log_pages, synced_pages, checkpoint_ms;
 	int64_t slow_sync_ms;   /* see db_slow_sync_ms */
 	bool log_is_old;        /* it predates this connection */
+	bool log_is_current;    /* log_pages have records, none replaced */
 	uint64_t bytes;         /* the size of the database */
 	int64_t measured_pages; /* log_pages when `bytes` was measured */
 	int64_t convert_ms;     /* the earliest time of the next conversion */

@@ -78,7 +78,7 @@ enum err db_checkpoint(struct db *d, int mode)
 		return e;
 	d->measured_pages -= d->log_pages;
 	d->log_pages = d->synced_pages = 0;
-	d->log_is_old = false;
+	d->log_is_old = d->log_is_current = false;
 	d->checkpoint_ms = clock_ms();
 	if (mode == SQLITE_CHECKPOINT_TRUNCATE)
 		d->file.size = d->log.size = 0;

@@ -1,7 +1,10 @@
 /* The rows of values.db (docs/formats.md). */
 #include "engine/journal/db_impl.h"
 
+#include "engine/journal/raw.h"
 #include "wire/record.h"
+
+#define REUSED_LOG_MAX 65536
 
 /* Earlier releases rewrite a row without its seal when the hook's mark changes.
  * This restores the seal, so that a downgrade does not lose it. */
@@ -107,6 +110,9 @@ enum err db_save_values(struct db *d, const struct value_changes *c)
 
 	if (db_watch_files(d) != ERR_OK)
 		return ERR_SYSTEM;
+	d->log_is_current = d->log_pages == 0
+				    ? c->records.n > 0
+				    : d->log_is_current && c->only_marks;
 	rc = db_exec(d, "BEGIN");
 	if (rc == SQLITE_OK)
 		rc = change_rows(d, c);
@@ -124,6 +130,20 @@ enum err db_save_values(struct db *d, const struct value_changes *c)
 enum err db_empty_log(struct db *d)
 {
 	return db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
+}
+
+/* Syncing a file that has grown again costs several times as much as
+ * overwriting it. A file that extends beyond log_pages cannot stay, because the
+ * rest is from an earlier pass, and may have replaced data. */
+enum err db_scrub_log(struct db *d)
+{
+	int64_t size = LOG_HEAD + d->log_pages * (FRAME_HEAD + d->page_bytes);
+
+	if (db_watch_files(d) != ERR_OK)
+		return ERR_SYSTEM;
+	if (d->log_is_current && d->log.size == size && size <= REUSED_LOG_MAX)
+		return db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
+	return db_empty_log(d);
 }
 
 enum err db_touch(struct db *d)

@@ -15,8 +15,6 @@
 
 #define PAGE_MAX 65536
 #define LARGE_PAGE 16384
-#define LOG_HEAD 32
-#define FRAME_HEAD 24
 #define ROW_MAX (UINT64_C(64) << 20)
 #define PADDING 32 /* so that the numbers at the end of a page can be read */
 #define FREE (-1)

@@ -7,6 +7,8 @@
 
 #include "base/err.h"
 
+#define LOG_HEAD 32   /* bytes, of a -wal file */
+#define FRAME_HEAD 24 /* before each of its pages */
 #define RAW_COLUMNS_MAX 10
 
 struct raw_value {

@@ -105,6 +105,8 @@ static enum err commit_part(struct values *v, struct part *p,
 
 	c.records = bytes_of(&p->records);
 	c.handled = (const void *)p->marks.data;
+	c.only_marks =
+		p->at_end && p->count == p->marked_bytes / sizeof(uint32_t);
 	if (p->records.failed || p->marks.failed)
 		e = db_out_of_memory(v->disk.file.db);
 	else if (e == ERR_OK &&
@@ -348,7 +350,7 @@ static enum err scrub(struct values *v)
 		d->sync_ms = MIN(d->sync_ms, again_ms);
 		return ERR_OK;
 	}
-	e = db_empty_log(d->file.db);
+	e = db_scrub_log(d->file.db);
 	if (e == ERR_OK && slow_ms > 0 && !v->closing)
 		e = db_touch(d->file.db);
 	return e;

@@ -1,8 +1,9 @@
-/* Rows of values.db with seals, in a real file. */
+/* Rows of values.db with seals, and its log, in real files. */
 #include "engine/journal/db.h"
 
 #include "owners.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 static struct config config;
@@ -105,4 +106,79 @@ TEST_WITH(a_row_is_dropped_only_if_it_has_not_been_replaced, setup, teardown)
 	save((struct value_changes){ .records = sealed }, sealed);
 	save((struct value_changes){ .dropped = bare }, sealed);
 	buf_free(&b);
+}
+
+static void commit(const char *key, const char *text, bool marks)
+{
+	uint8_t data[99] = { 0 };
+	struct buf b = { 0 };
+	struct value_changes c = { .only_marks = marks, .handled = &handled };
+
+	handled++;
+	memcpy(data, text, strlen(text));
+	record_add(&b, &(struct record){ .key = text_of(key),
+					 .writer = text_of("w"),
+					 .data = { data, sizeof data },
+					 .version = 1 });
+	c.records = bytes_of(&b);
+	assert_int_equal(db_save_values(db, &c), ERR_OK);
+	buf_free(&b);
+}
+
+static bool file_has(const char *suffix, const char *text)
+{
+	static char bytes[1 << 18];
+	char path[CONFIG_TEXT_MAX + 128];
+	FILE *file;
+	size_t n;
+
+	(void)snprintf(path, sizeof path, "%s%s", db_path(db), suffix);
+	file = fopen(path, "rb");
+	assert_non_null(file);
+	n = fread(bytes, 1, sizeof bytes, file);
+	assert_int_equal(fclose(file), 0);
+	assert_true(n < sizeof bytes);
+	return memmem(bytes, n, text, strlen(text)) != NULL;
+}
+
+static void scrub(const char *kept, const char *replaced, bool log_stays)
+{
+	assert_int_equal(db_scrub_log(db), ERR_OK);
+	assert_true(file_has("", kept));
+	assert_int_equal(file_has("-wal", kept), log_stays);
+	assert_false(file_has("", replaced) || file_has("-wal", replaced));
+}
+
+TEST_WITH(a_log_of_current_records_is_reused, setup, teardown)
+{
+	commit("a", "first", false);
+	assert_int_equal(db_empty_log(db), ERR_OK);
+	commit("a", "second", false);
+	scrub("second", "first", true);
+	commit("a", "third", false);
+	scrub("third", "second", true);
+	commit("a", "fourth", false);
+	commit("a", "fourth", true);
+	scrub("fourth", "third", true);
+}
+
+TEST_WITH(a_log_with_a_replaced_record_is_emptied, setup, teardown)
+{
+	commit("a", "first", false);
+	assert_int_equal(db_empty_log(db), ERR_OK);
+	commit("a", "second", false);
+	commit("a", "third", false);
+	commit("a", "third", true);
+	scrub("third", "second", false);
+}
+
+TEST_WITH(the_rest_of_a_longer_pass_is_erased, setup, teardown)
+{
+	commit("a", "first", false);
+	assert_int_equal(db_empty_log(db), ERR_OK);
+	commit("a", "second", false);
+	commit("a", "second", true);
+	scrub("second", "first", true);
+	commit("a", "third", false);
+	scrub("third", "second", false);
 }
