@@ -31,6 +31,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import calls
+import costs
 import deployment
 import distant_calls
 import distribution
@@ -55,7 +56,8 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
           "query": calls.query, "distant-query": distant_calls.query, "numbered": calls.numbered,
           "files": distribution.files, "deploy": deployment.deploy,
-          "shops": shops.shops, "updates": updates.updates, **library.ROWS, **wire_bytes.ROWS}
+          "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
+          **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 
