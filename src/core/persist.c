@@ -7,8 +7,8 @@
 #define COMMIT_ROOM (INT64_C(1) << 20)
 
 /* Returns whether enough evicted rows have accumulated to delete them; one by
- * one, that would rewrite pages for each message. Until then the record of
- * their run says that they are evicted. */
+ * one, that would rewrite pages for each message. So would the record of their
+ * run, which therefore waits too, unless it is pressing. */
 static bool are_drops_due(const struct store *s)
 {
 	const struct unsaved *u = &s->unsaved;
@@ -30,8 +30,14 @@ enum urgency node_urgency(const struct node *n)
 		return SAVE_NOW;
 	if (u->next != NULL || are_drops_due(s))
 		return SAVE_SOON;
-	return u->runs != NULL || u->dropped_runs.len > 0 ? SAVE_LAZILY
-							  : SAVE_NOTHING;
+	if ((u->pressing && u->runs != NULL) || u->dropped_runs.len > 0)
+		return SAVE_LAZILY;
+	return SAVE_NOTHING;
+}
+
+void node_hurry_evictions(struct node *n)
+{
+	n->g.store.unsaved.pressing = true;
 }
 
 void saved_run_free(struct saved_run *r)
@@ -150,14 +156,18 @@ void node_take_changes(struct node *n, struct store_changes *out)
 	bool drops = are_drops_due(s);
 
 	out->unnamed_ms = s->unnamed_ms;
-	out->lost = u->lost;
+	u->pressing |= drops;
+	if (u->pressing)
+		u->saved_lost = u->lost;
+	out->lost = u->saved_lost;
 	out->dropped_runs = u->dropped_runs;
 	u->dropped_runs = (struct buf){ 0 };
-	while (u->runs != NULL) {
+	while (u->pressing && u->runs != NULL) {
 		if (!take_run(u->runs, out))
 			return;
 		unsaved_unlist(u, u->runs);
 	}
+	u->pressing = false;
 	if (drops) {
 		out->dropped_rows = u->dropped_rows;
 		u->dropped_rows = (struct buf){ 0 };

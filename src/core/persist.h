@@ -82,6 +82,9 @@ enum urgency {
 };
 
 enum urgency node_urgency(const struct node *n);
+/* Evictions that a start would repeat are saved only when their rows are
+ * dropped. Call this before a stop, because the next store may be larger. */
+void node_hurry_evictions(struct node *n);
 /* Takes the next few MiB of changes, which count as saved from now on. */
 void node_take_changes(struct node *n, struct store_changes *out);
 void node_note_committed(struct node *n); /* the taken changes are on disk */

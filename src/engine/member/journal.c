@@ -323,8 +323,11 @@ static void *run(void *arg)
 	for (;;) {
 		struct orders o = take_orders(j);
 		bool upkeep = o.closing || clock_ms() >= j->upkeep_ms;
-		enum err e = j->file.open ? work(j, &o, upkeep) : ERR_OK;
+		enum err e;
 
+		if (o.closing)
+			hub_hurry_evictions(j->me->hub);
+		e = j->file.open ? work(j, &o, upkeep) : ERR_OK;
 		if (e != ERR_OK)
 			mirror_fail(&j->file, e);
 		if (!j->file.open &&

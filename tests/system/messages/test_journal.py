@@ -44,6 +44,16 @@ def test_an_offline_queue_survives_restarts_and_never_expires(net):
     host.wait_status(unacknowledged=0)
 
 
+def test_an_evicted_message_does_not_return_in_a_larger_store(net):
+    host, other, _ = pair(net, gossip__store_messages=300)
+    lines = numbered("m", 301)
+    for first, end in (0, 1), (1, 300), (300, 301):
+        other.send(lines[first:end])
+        wait_until(lambda end=end: lines[end - 1] in host.texts())
+    host.restart(gossip__store_messages=400)
+    assert host.texts() == lines[1:]
+
+
 def test_an_offline_queue_is_limited_to_half_of_the_store(net):
     host, other = cut_off(net, gossip__store_messages=40)
     lines = numbered("m", 100)

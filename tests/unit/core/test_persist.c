@@ -12,8 +12,8 @@ static struct {
 	struct saved_batch rows[ROWS];
 	struct saved_run runs[RUNS];
 	size_t run_count;
-	int64_t base, last;
-	unsigned restarts;
+	int64_t base, last, lost;
+	unsigned restarts, run_writes;
 } disk;
 
 static void drop_row(int64_t id)
@@ -33,6 +33,7 @@ static void save_run(struct saved_run *r)
 	disk.run_count += i == disk.run_count;
 	saved_run_free(&disk.runs[i]);
 	disk.runs[i] = *r;
+	disk.run_writes++;
 	*r = (struct saved_run){ 0 };
 }
 
@@ -55,6 +56,7 @@ static void save(struct fixture *f)
 		batch_hold(b->v.batch);
 		disk.last = id > disk.last ? id : disk.last;
 	}
+	disk.lost = c.lost != INT64_MIN ? disk.base + c.lost : 0;
 	node_note_committed(f->node);
 	store_changes_free(&c);
 	assert_int_equal(node_urgency(f->node), SAVE_NOTHING);
@@ -385,13 +387,96 @@ TEST(evicted_rows_of_a_large_store_are_dropped_together)
 	restart(f, 10);
 	assert_int_equal(stats(f).store_messages, 300);
 	save(f);
-	assert_null(disk.rows[1].v.batch);
 	link_with_ages(f, 0);
 	for (int seq = 302; seq <= 330; seq++) {
 		play(f, "0 sends a%d", seq);
 		save(f);
 	}
+	assert_null(disk.rows[1].v.batch);
 	assert_null(disk.rows[2].v.batch);
+	finish(f);
+}
+
+static void receive_singly(struct fixture *f, char run, int first, int last)
+{
+	for (int seq = first; seq <= last; seq++) {
+		play(f, "0 sends %c%d", run, seq);
+		save(f);
+	}
+}
+
+/* The eviction of a1 and a2 is not saved. */
+static struct fixture *with_waiting_evictions(void)
+{
+	struct fixture *f = with_store_of(600);
+
+	receive_singly(f, 'a', 1, 600);
+	disk.run_writes = 0;
+	receive_singly(f, 'a', 601, 602);
+	assert_int_equal(disk.run_writes, 0);
+	assert_int_equal(disk.lost, 0);
+	return f;
+}
+
+static bool resumes_at(struct fixture *f, int64_t row)
+{
+	struct cursor c = { .put = transcribe };
+
+	transcript[0] = '\0';
+	return node_seek(f->node, f->now, &c, &(int64_t){ row - disk.base });
+}
+
+TEST(evictions_are_saved_with_the_drop_of_their_rows)
+{
+	struct fixture *f = with_waiting_evictions();
+
+	for (int seq = 603; seq <= 700; seq++) {
+		receive_singly(f, 'a', seq, seq);
+		assert_non_null(disk.rows[disk.lost + 1].v.batch);
+		assert_null(disk.rows[disk.lost].v.batch);
+	}
+	assert_in_range(disk.run_writes, 2, 10);
+	assert_int_equal(ranges_newest(&disk.runs[0].evicted), disk.lost);
+	finish(f);
+}
+
+TEST(a_start_after_a_crash_repeats_waiting_evictions)
+{
+	struct fixture *f = with_waiting_evictions();
+
+	restart(f, 10);
+	assert_int_equal(f->node->g.store.first->v.first, 3);
+	assert_false(resumes_at(f, 1));
+	assert_true(resumes_at(f, 2));
+	link_with_ages(f, 0);
+	play(f, "0 sends a1-2 known");
+	finish(f);
+}
+
+TEST(a_stop_saves_waiting_evictions_for_a_larger_store)
+{
+	struct fixture *f = with_waiting_evictions();
+
+	node_hurry_evictions(f->node);
+	assert_int_equal(node_urgency(f->node), SAVE_LAZILY);
+	save(f);
+	assert_int_equal(disk.lost, 2);
+	f->config.gossip.store_messages = 900;
+	restart(f, 10);
+	assert_int_equal(stats(f).store_messages, 600);
+	finish(f);
+}
+
+TEST(a_larger_store_after_a_crash_reports_no_gap_for_rows_that_it_has)
+{
+	struct fixture *f = with_waiting_evictions();
+
+	f->config.gossip.store_messages = 900;
+	restart(f, 10);
+	assert_int_equal(stats(f).store_messages, 602);
+	assert_true(resumes_at(f, 0));
+	link_with_ages(f, 0);
+	play(f, "0 sends a1-2 known");
 	finish(f);
 }
 
@@ -591,6 +676,40 @@ TEST(journal_mirrors_the_store_through_random_histories)
 		link_with_ages(f, 0);
 	}
 	finish(f);
+}
+
+/* Each message is of a random run of the mix, which changes halfway. */
+static void crash_at_random(const char *first_mix, const char *second_mix)
+{
+	struct fixture *f = with_store_of(400);
+	int next[3] = { 1, 1, 1 };
+	struct rng rng;
+
+	rng_init(&rng, 31);
+	for (int round = 0; round < 30; round++) {
+		const char *mix = round < 15 ? first_mix : second_mix;
+		uint64_t before;
+
+		for (uint64_t i = rng_below(&rng, 150); i > 0; i--) {
+			char run = mix[rng_below(&rng, strlen(mix))];
+			int seq = next[run - 'a']++;
+
+			receive_singly(f, run, seq, seq);
+		}
+		before = digest(f);
+		restart(f, 10);
+		assert_int_equal(digest(f), before);
+		link_with_ages(f, 0);
+	}
+	finish(f);
+}
+
+/* Runs of equal rates tie, and a fast one comes near the spared half. */
+TEST(a_crash_changes_nothing_in_a_large_store_of_several_runs)
+{
+	crash_at_random("abc", "aab");
+	crash_at_random("aaaaaaabc", "c");
+	crash_at_random("ab", "aaabc");
 }
 
 /* Own messages are committed at once, their acknowledgements only later. */

@@ -15,7 +15,7 @@ void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
 	s->entries = slab_of(sizeof(struct stored));
 	s->count_max = count_max;
 	s->bytes_max = bytes_max;
-	s->unsaved.lost = INT64_MIN;
+	s->unsaved.lost = s->unsaved.saved_lost = INT64_MIN;
 	s->unsaved.writing = UINT64_MAX;
 	s->secret = secret | 1;
 	s->gone_ms = s->unnamed_ms = STORE_NOTHING_GONE;
@@ -521,10 +521,43 @@ static struct origin *victim(struct store *s)
 	return large != NULL ? large : oldest_unguarded(s, e);
 }
 
+/* Returns the bytes of the second largest run. */
+static uint64_t rival_bytes(const struct store *s)
+{
+	uint64_t left = s->heap_n > 1 ? s->heap[1]->held_bytes : 0;
+	uint64_t right = s->heap_n > 2 ? s->heap[2]->held_bytes : 0;
+
+	return left > right ? left : right;
+}
+
+/* Returns whether a start that finds this entry's row in a full store is sure
+ * to evict it too. That excludes ties between runs, and entries near the spared
+ * half, whose steps fall differently after a start. */
+static bool is_clear_victim(const struct store *s, const struct stored *e)
+{
+	return e->saved_bytes > 0 && slice_count(&e->v) == 1 &&
+	       (!e->run->own || e->v.last <= e->run->acked) &&
+	       e->newer != NULL && e->run->held_bytes > rival_bytes(s) &&
+	       (s->arrived - e->place > s->count_max / 8 * 5 ||
+		s->arrived_bytes - e->offset > s->bytes_max / 8 * 5);
+}
+
+/* Like drop_oldest, to make room for v. An eviction that a start would repeat
+ * need not be saved at once. */
+static void evict(struct store *s, struct origin *run, uint64_t n,
+		  const struct slice *v)
+{
+	bool can_wait = !s->unsaved.pressing && slice_count(v) == 1 &&
+			is_clear_victim(s, run->held_oldest);
+
+	drop_oldest(s, run, n);
+	s->unsaved.pressing = !can_wait;
+}
+
 static void make_room(struct store *s, const struct slice *v)
 {
 	while (!fits(s, v) && may_evict(s))
-		drop_oldest(s, victim(s), 1);
+		evict(s, victim(s), 1, v);
 }
 
 /* --- what comes ------------------------------------------------------- */
@@ -588,15 +621,6 @@ static void add(struct store *s, struct stored *e)
 		unsaved_note_run(&s->unsaved, run);
 }
 
-/* Returns the bytes of the second largest run. */
-static uint64_t rival_bytes(const struct store *s)
-{
-	uint64_t left = s->heap_n > 1 ? s->heap[1]->held_bytes : 0;
-	uint64_t right = s->heap_n > 2 ? s->heap[2]->held_bytes : 0;
-
-	return left > right ? left : right;
-}
-
 static bool fits_without(const struct store *s, const struct slice *v,
 			 const struct slice *gone)
 {
@@ -621,7 +645,7 @@ void store_evict_for(struct store *s, struct origin *run, const struct slice *v)
 		else
 			low = gone.last + 1;
 	}
-	drop_oldest(s, run, high - gone.first + 1);
+	evict(s, run, high - gone.first + 1, v);
 }
 
 /* Evicts the same messages as make_room would one by one, as long as the

@@ -12,6 +12,7 @@ void unsaved_note_run(struct unsaved *u, struct origin *r)
 {
 	if (u->enabled && r->unsaved_prev == NULL)
 		DL_APPEND2(u->runs, r, unsaved_prev, unsaved_next);
+	u->pressing = true;
 }
 
 void unsaved_unlist(struct unsaved *u, struct origin *r)

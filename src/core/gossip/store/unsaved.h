@@ -16,6 +16,8 @@ struct unsaved {
 	bool urgent;         /* a publisher relies on this journal */
 	int64_t rows;        /* the last position so far */
 	int64_t lost;        /* the highest one that was evicted or given up */
+	int64_t saved_lost;  /* `lost` when it was last taken */
+	bool pressing; /* `runs` and `lost` cannot wait for dropped_rows */
 	uint64_t writing;    /* the first place of the uncommitted write */
 	uint64_t again; /* entries up to this place are written even if saved */
 	struct stored *next; /* all entries before it are saved */
@@ -27,6 +29,7 @@ struct unsaved {
 static inline void unsaved_note_lost(struct unsaved *u, int64_t position)
 {
 	u->lost = MAX(u->lost, position);
+	u->pressing = true;
 }
 
 void unsaved_free(struct unsaved *u);

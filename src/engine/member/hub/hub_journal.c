@@ -15,6 +15,13 @@ enum urgency hub_urgency(struct hub *h, int wake_fd)
 	return u;
 }
 
+void hub_hurry_evictions(struct hub *h)
+{
+	mutex_lock(&h->mu);
+	node_hurry_evictions(h->node);
+	mutex_unlock(&h->mu);
+}
+
 void hub_take_changes(struct hub *h, struct store_changes *out)
 {
 	mutex_lock(&h->mu);
