@@ -60,7 +60,7 @@ struct node *node_new(const struct node_options *o)
 	n->g.short_lived = o->short_lived;
 	n->n.learn_address = o->learn_address;
 	rng_init(&n->n.rng, o->rng_seed);
-	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);
+	n->n.nonces = rng_u64(&n->n.rng) & UINT8_MAX; /* short in each ping */
 	n->m.registration.relayed = o->relayed;
 	n->m.registration.renew_ms = NEVER_MS;
 	known_init(&n->m.known, o);
@@ -120,6 +120,10 @@ static void tick(struct step *s, const struct machine_list *expected)
 		return;
 	if (liveness_tick(s))
 		registration_renew_now(s); /* it may have been taken for dead */
+	/* An incomplete table needs the machines in the seeds' answers (R25).
+	 */
+	if (s->x == NULL || !s->x->table.complete)
+		steady_disturb(s);
 	overlay_tick(s);
 	gossip_tick(s);
 	exchange_tick(s, candidates_dialed(s) > 0 ||

@@ -46,7 +46,8 @@ void fill_list_locked(struct exchange *x, const struct addr *asker,
 	memcpy(list->network, x->seed->config->peer.network, NETWORK_MAX);
 	if (asker == NULL)
 		return;
-	fill_machines_locked(x);
+	if (want > 0 || !x->in->reg.has_lease) /* not a terse renewal (R6) */
+		fill_machines_locked(x);
 	list->unique = x->in->reg.about != NULL &&
 		       registry_is_unique(r, asker, x->in->reg.about);
 }

@@ -32,6 +32,8 @@ static void send_reply(struct step *s, uint8_t slot, uint64_t nonce)
 		.id = s->n->self,
 		.neighbors = links_count(s->n),
 		.keeper_hops = links_keeper_hops(s->n, slot),
+		.steady = addr_is_relayed(&s->n->links[slot].info.id.addr) &&
+			  steady_holds(s),
 	};
 }
 
@@ -60,6 +62,7 @@ bool liveness_on_reply(struct step *s, uint8_t slot,
 
 	l->info.neighbors = m->neighbors;
 	l->keeper_hops = (uint8_t)m->keeper_hops;
+	l->steady = m->steady;
 	if (!l->pinging || m->nonce != l->ping_nonce)
 		return false;
 	l->pinging = false;

@@ -65,6 +65,7 @@ struct link_state {
 	bool values;         /* both ends hold values */
 	bool ids;            /* and compare them by Get Ids */
 	uint8_t keeper_hops; /* as it last reported */
+	bool steady;         /* likewise (R6) */
 };
 
 struct neighbors {

@@ -15,6 +15,8 @@
 #define LAN_PREFIX_BYTES 2
 #define LOOK_MS 2000
 #define FIRST_LOOK_MS 500 /* the first links are there */
+#define REORDERED_MS 3600000 /* see facts_patience_ms */
+#define DISPLACED_MS 600000
 #define HEAD "seedpeer-memory 1\n"
 #define CHECK "check " /* and the hash of all before it */
 
@@ -135,6 +137,41 @@ bool facts_parse(const char *text, size_t n, struct facts *f)
 	return true;
 }
 
+/* Returns whether a and b are equal, apart from the known peers. */
+static bool is_rest_equal(struct facts a, struct facts b)
+{
+	struct buf x = { 0 }, y = { 0 };
+	bool equal;
+
+	a.known_count = b.known_count = 0;
+	facts_format(&x, &a);
+	facts_format(&y, &b);
+	equal = !x.failed && !y.failed && x.len == y.len &&
+		memcmp(x.data, y.data, x.len) == 0;
+	buf_free(&x);
+	buf_free(&y);
+	return equal;
+}
+
+static bool knows(const struct facts *f, const struct addr *a)
+{
+	for (size_t i = 0; i < f->known_count; i++)
+		if (addr_equal(&f->known[i].addr, a))
+			return true;
+	return false;
+}
+
+int64_t facts_patience_ms(const struct facts *saved, const struct facts *now)
+{
+	if (saved->known_count != now->known_count ||
+	    !is_rest_equal(*saved, *now))
+		return 0;
+	for (size_t i = 0; i < now->known_count; i++)
+		if (!knows(saved, &now->known[i].addr))
+			return now->known_count == KNOWN_MAX ? DISPLACED_MS : 0;
+	return REORDERED_MS;
+}
+
 /* --- its life ---------------------------------------------------------- */
 
 static void warn(struct member *me, const char *what)
@@ -179,8 +216,11 @@ static void write_facts(struct member *me, const struct facts *f)
 		return;
 	}
 	failed = state_write(me->state, FILE_NAME, b.data, b.len) != ERR_OK;
-	if (!failed)
+	if (!failed) {
 		m->written = hash;
+		m->saved = *f;
+		m->saved_ms = clock_ms();
+	}
 	if (failed && !m->failed)
 		warn(me, strerror(errno));
 	m->failed = failed;
@@ -240,7 +280,9 @@ static void look(struct member *me, bool ending)
 	now.relayed = addr_is_relayed(&self.addr);
 	if (now.relayed)
 		now.lan = relays_lan(keys_relays(me->to_peers.keys));
-	write_facts(me, &now);
+	if (ending || clock_ms() - me->memory.saved_ms >=
+			      facts_patience_ms(&me->memory.saved, &now))
+		write_facts(me, &now);
 }
 
 uint64_t memory_previous(const struct member *me)

@@ -1,7 +1,7 @@
 /* What the next run of this peer is to know: its port, its incarnation, how
  * much it published, and the peers it was linked to. A file in [peer]
- * state_dir, written when that changes, every few seconds at most, and at the
- * end.
+ * state_dir, written when that changes, every few seconds at most (see
+ * facts_patience_ms), and at the end.
  *
  * Main thread, which holds no lock and may wait for the disk. What cannot be
  * read is set aside, what cannot be written is said once: nothing of it is
@@ -37,6 +37,8 @@ struct memory {
 	bool learn_address, resumed;
 	_Atomic bool retesting; /* see reach_retest_now */
 	struct hash written; /* what the file says */
+	struct facts saved;  /* the same, unhashed */
+	int64_t saved_ms;
 	int64_t next_ms;     /* when to look for changes */
 	bool unread;         /* the disk failed, so `last` may be wrong */
 	bool failed;         /* to write it, last time */
@@ -60,6 +62,11 @@ void memory_end(struct member *me);
 /* The file, and back; false: it was not written by this function. */
 void facts_format(struct buf *b, const struct facts *f);
 bool facts_parse(const char *text, size_t n, struct facts *f);
+/* Returns how long after the last write the file may stay as it is. Each
+ * rotation (R6) reorders the known peers, or displaces one from a full list,
+ * and a write for each would wear the disk. All other changes are written at
+ * once. */
+int64_t facts_patience_ms(const struct facts *saved, const struct facts *now);
 /* Returns whether a machine with that address may still be in the LAN of the
  * routes. A loopback address means that it has none yet. */
 bool facts_fit_lan(const struct facts *f, const struct addr *own);

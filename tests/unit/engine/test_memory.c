@@ -107,6 +107,32 @@ TEST(the_latest_routes_are_kept_in_a_file_that_every_release_can_read)
 	mutex_destroy(&r.mu);
 }
 
+TEST(only_changes_that_rotation_causes_wait_to_be_written)
+{
+	struct facts saved = { .known_count = 3 }, now;
+
+	for (unsigned i = 0; i < KNOWN_MAX; i++)
+		saved.known[i].addr = (struct addr){ { 10, 0, 0, (uint8_t)i },
+						     1,
+						     .family = ADDR_V4 };
+	now = saved;
+	now.known[0] = saved.known[2];
+	now.known[2] = saved.known[0];
+	assert_int_equal(facts_patience_ms(&saved, &now), 3600000);
+	now.published = 1;
+	assert_int_equal(facts_patience_ms(&saved, &now), 0);
+	now = saved;
+	now.known_count--;
+	assert_int_equal(facts_patience_ms(&saved, &now), 0);
+	now = saved;
+	now.known[0].addr.port++;
+	assert_int_equal(facts_patience_ms(&saved, &now), 0);
+	saved.known_count = now.known_count = KNOWN_MAX;
+	assert_int_equal(facts_patience_ms(&saved, &now), 600000);
+	now.relayed = true;
+	assert_int_equal(facts_patience_ms(&saved, &now), 0);
+}
+
 TEST(a_machine_that_has_moved_is_not_in_its_former_lan)
 {
 	struct addr a = { .family = ADDR_V4, .ip = { 192, 168, 1, 2 } };

@@ -1,0 +1,128 @@
+/* Relayed daemons rotate rarely, unless the network may be partitioned (R6). */
+#include "scenario.h"
+
+#include "core/node_parts.h"
+
+#define MINUTE_MS INT64_C(60000)
+#define SETTLE_MS (8 * MINUTE_MS)
+
+/* Starts direct and then relayed daemons, and waits until they are steady. */
+static struct sim *fleet(const char *options, uint32_t servers, uint32_t shops)
+{
+	struct sim *s = scenario(options);
+
+	join(s, servers);
+	run(s, 5000);
+	s->peers.reach = REACH_RELAYED;
+	join(s, shops);
+	s->peers.reach = REACH_DIRECT;
+	run(s, SETTLE_MS);
+	return s;
+}
+
+/* Returns the percentage of the relayed peers' renewals that asked for a sample
+ * within the next ten minutes. */
+static unsigned rotating_percent(struct sim *s)
+{
+	unsigned all = 0, rotating = 0;
+
+	for (unsigned minute = 0; minute < 10; minute++) {
+		run(s, MINUTE_MS);
+		for (uint32_t i = 0; i < s->peers.alive_n; i++) {
+			const struct peer *p = &s->peers.v[s->peers.alive[i]];
+			const struct round *r = &p->node->m.registration.round;
+
+			if (p->reach != REACH_RELAYED) {
+				assert_false(r->terse);
+				continue;
+			}
+			all++;
+			rotating += !r->terse;
+		}
+	}
+	return 100 * rotating / all;
+}
+
+TEST(steady_relayed_daemons_rotate_every_tenth_period_and_stay_listed)
+{
+	static const uint32_t shops[] = { 8, 60 }; /* 60 overfill the servers */
+
+	for (unsigned i = 0; i < COUNT_OF(shops); i++) {
+		struct sim *s = fleet("--seeds 3 --writes 1 --through-codec", 3,
+				      shops[i]);
+
+		assert_in_range(rotating_percent(s), 5, 25);
+		for (uint32_t peer = 0; peer < s->peers.n; peer++)
+			assert_true(seeds_listing(s, peer) >= 2);
+		assert_true(is_whole(s));
+		scenario_end(s);
+	}
+}
+
+TEST(relayed_programs_rotate_every_period)
+{
+	struct sim *s = fleet("--seeds 3", 3, 8);
+
+	assert_int_equal(rotating_percent(s), 100);
+	scenario_end(s);
+}
+
+TEST(relayed_daemons_rotate_every_period_beside_a_direct_program)
+{
+	/* The first two peers are daemons in any case. */
+	struct sim *s = fleet("--seeds 3 --writes 1 --without-values 1", 3, 0);
+
+	s->options.without_values = 0;
+	s->peers.reach = REACH_RELAYED;
+	join(s, 8);
+	run(s, SETTLE_MS);
+	assert_int_equal(rotating_percent(s), 100);
+	scenario_end(s);
+}
+
+TEST(relayed_daemons_that_reach_only_each_other_rotate_every_period)
+{
+	struct sim *s = fleet("--seeds 3 --writes 1", 3, 8);
+
+	for (uint32_t i = 0; i < 3; i++)
+		peers_leave(s, i);
+	run(s, 2 * MINUTE_MS);
+	assert_int_equal(rotating_percent(s), 100);
+	scenario_end(s);
+}
+
+TEST(servers_that_lose_a_backbone_link_tell_their_shops_at_once)
+{
+	struct sim *s = fleet("--seeds 3 --writes 1", 2, 8);
+	uint32_t far = join(s, 1);
+
+	run(s, SETTLE_MS);
+	assert_in_range(rotating_percent(s), 5, 25);
+	peers_end(s, far, END_PROCESS);
+	run(s, 1000);
+	for (uint32_t shop = 2; shop < far; shop++) {
+		const struct link_state *l = s->peers.v[shop].node->n.links;
+
+		for (unsigned i = 0; i < LINK_SLOTS; i++)
+			assert_false(l[i].up && l[i].backbone && l[i].steady);
+	}
+	run(s, SETTLE_MS);
+	assert_in_range(rotating_percent(s), 5, 25);
+	scenario_end(s);
+}
+
+TEST(all_rotate_every_period_during_a_partition_which_then_heals)
+{
+	struct sim *s = fleet("--seeds 2 --writes 1", 4, 12);
+
+	for (uint32_t i = 0; i < s->peers.n; i++)
+		s->peers.v[i].half = i % 2;
+	net_split(s);
+	run(s, 2 * MINUTE_MS);
+	assert_int_equal(rotating_percent(s), 100);
+	net_heal(s);
+	UNTIL(s, 2 * MINUTE_MS, is_whole(s));
+	run(s, SETTLE_MS);
+	assert_in_range(rotating_percent(s), 5, 25);
+	scenario_end(s);
+}
