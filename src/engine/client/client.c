@@ -89,7 +89,7 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 }
 
 /* Handles the frames that were read. Returns false if the connection must be
- * closed. */
+ * closed. The caller notifies the consumer. */
 static bool hear(struct client *c)
 {
 	bool good = true, receives = c->link.receive;
@@ -106,7 +106,6 @@ static bool hear(struct client *c)
 	if (receives) {
 		good &= incoming_deliver(&c->incoming);
 		sub_set_stalled(c->incoming.sub, false);
-		sub_notify(c->incoming.sub);
 	}
 	c->link.skip &= c->incoming.skip;
 	c->heard = true;
@@ -232,7 +231,8 @@ int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS])
 	return clock_sooner(wait_ms, interval_ms);
 }
 
-/* Reads in place of the parked thread. */
+/* Reads in place of the parked thread. The waiter takes its event next, so it
+ * needs no notification. */
 static enum input_result read_as_waiter(void *client)
 {
 	struct client *c = client;
@@ -284,6 +284,8 @@ enum client_news client_tend(struct client *c,
 	else if ((fds[0].revents & ~POLLOUT) != 0)
 		good &= framed_fill(conn) && hear(c);
 	c->unread = false;
+	if (c->heard && c->link.receive)
+		sub_notify(c->incoming.sub);
 	news = good ? check_liveness(c) : close_ended(c);
 	/* Before the broadcast, because a woken publisher may run at once. */
 	lend_socket(c, good);

@@ -67,6 +67,7 @@ struct guest {
 	/* Ranges with filtered-out messages, not yet reported to the client. */
 	struct buf skipped;
 	int64_t skipped_ms; /* when the first of them was noted */
+	bool overtaken;     /* a message of one of their origins was sent */
 	/* Its read rate: the bytes sent since pace_ms. It counts as an active
 	 * reader until reading_ms, which is INT64_MAX while it is up to date.
 	 */
@@ -78,6 +79,8 @@ struct guest {
 bool guest_hear(struct host *h, struct guest *g);
 /* Sends the next part of the stream, and confirms what is safe. */
 void guest_feed(struct host *h, struct guest *g);
+/* Reports the skipped ranges now, if there are any. */
+void guest_report_skipped(struct guest *g);
 /* Sends a Receipt for the range r, which may be NULL. */
 void guest_receipt(struct guest *g, struct msg_receipt m,
 		   const struct range *r);

@@ -149,9 +149,8 @@ static bool is_lost(struct host *h, const struct guest *g, struct range *r)
 	if (fate == FATE_UNKNOWN)
 		return h->linked_ms >= wait_ms &&
 		       clock_ms() - g->came_ms >= wait_ms;
-	return g->cursor.old_client ||
-	       (g->cursor.place >= h->now.end && g->skipped.len == 0 &&
-		g->cursor.revision >= h->now.revision);
+	return g->cursor.old_client || (g->cursor.place >= h->now.end &&
+					g->cursor.revision >= h->now.revision);
 }
 
 /* Handles getData, which lists the client's holes: reports the lost ones. */
@@ -163,6 +162,7 @@ static void on_holes(struct host *h, struct guest *g,
 
 	if (holes->n == 0)
 		return;
+	guest_report_skipped(g); /* or they would count as lost */
 	for (const struct range *v = holes->v; v < holes->v + holes->n; v++)
 		for (struct range r = *v;
 		     r.first <= v->last && looks++ < PIECES_MAX;

@@ -40,6 +40,25 @@ static void say_skipped(struct guest *g, bool more)
 	g->conn.out.failed |= g->skipped.failed;
 	say_have(g, (struct msg_have){ .ranges = list, .more = more });
 	buf_reset(&g->skipped);
+	g->overtaken = false;
+}
+
+void guest_report_skipped(struct guest *g)
+{
+	if (g->skipped.len > 0)
+		say_skipped(g, true);
+}
+
+/* Compares origins and not runs: an ordered client holds a new run back until
+ * the previous one is complete. */
+static bool has_skipped(const struct guest *g, const struct addr *origin)
+{
+	const struct range *v = (const void *)g->skipped.data;
+
+	for (size_t i = 0; i < g->skipped.len / sizeof *v; i++)
+		if (addr_equal(&v[i].run.addr, origin))
+			return true;
+	return false;
 }
 
 static void note_skipped(struct guest *g, const struct range *r)
@@ -84,6 +103,7 @@ static size_t send_messages(struct guest *g, const struct sub_event *e,
 
 static size_t send_filtered(struct guest *g, const struct sub_event *e)
 {
+	size_t before = g->pace_bytes;
 	bool all = true;
 
 	for (struct slice v = sub_event_slice(e); v.first <= e->range.last;
@@ -104,6 +124,8 @@ static size_t send_filtered(struct guest *g, const struct sub_event *e)
 	}
 	if (!all)
 		note_skipped(g, &e->range);
+	if (g->pace_bytes > before && !g->overtaken)
+		g->overtaken = has_skipped(g, &e->range.run.addr);
 	return 1;
 }
 
@@ -172,9 +194,8 @@ static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
 		g->skipped_ms = INT64_MIN; /* history: report before messages */
 		return 1;
 	}
-	if (g->skipped.len > 0 &&
-	    (e->kind != SUB_MESSAGES || g->skipped_ms == INT64_MIN))
-		say_skipped(g, true);
+	if (e->kind != SUB_MESSAGES || g->skipped_ms == INT64_MIN)
+		guest_report_skipped(g);
 	if (e->kind == SUB_MESSAGES)
 		return send_with_age(g, e, n);
 	if (e->kind == SUB_EXPECTED)
@@ -274,8 +295,8 @@ static void stream(struct host *h, struct guest *g)
 	     i++)
 		send_next(h, g);
 	if ((first && c->skips) ||
-	    (g->skipped.len > 0 && (g->pace_bytes > before ||
-				    g->skipped_ms <= clock_ms() - SKIPPED_MS)))
+	    (g->skipped.len > 0 &&
+	     (g->overtaken || g->skipped_ms <= clock_ms() - SKIPPED_MS)))
 		say_skipped(g, false);
 	framed_flush(&g->conn);
 	g->held = !g->more && c->place < h->now.end;

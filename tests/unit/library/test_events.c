@@ -110,3 +110,61 @@ TEST_WITH(the_descriptor_stays_readable_after_a_stop, begin, end)
 	expect(SEEDPEER_MESSAGE, 1, 1);
 	assert_true(is_readable());
 }
+
+/* A thread that reads the socket itself puts events without a notification. */
+static void put_as_waiter(uint64_t first, uint64_t last)
+{
+	struct sub_event e = messages(first, last);
+
+	sub_put(events_sub(q), &e);
+	batch_release(e.batch);
+}
+
+static void take_message(uint64_t seq)
+{
+	const struct seedpeer_event *e;
+
+	assert_int_equal(events_take(q, &e), ERR_OK);
+	assert_int_equal(e->seq, seq);
+	events_release(e);
+}
+
+static void note_readable(void *readable, const struct sub_event *e)
+{
+	(void)e;
+	*(bool *)readable = is_readable();
+}
+
+TEST_WITH(a_waiter_takes_a_lone_message_without_the_descriptor, begin, end)
+{
+	bool was_readable = true;
+
+	events_observe(q, note_readable, &was_readable);
+	put_as_waiter(1, 1);
+	take_message(1);
+	assert_false(was_readable);
+	assert_false(is_readable());
+}
+
+TEST_WITH(the_descriptor_shows_all_that_a_waiter_leaves, begin, end)
+{
+	const struct seedpeer_event *e;
+
+	put_as_waiter(1, 2);
+	take_message(1);
+	expect(SEEDPEER_MESSAGE, 2, 2);
+	assert_false(is_readable());
+
+	put_as_waiter(3, 3);
+	put_as_waiter(5, 5);
+	take_message(3);
+	expect(SEEDPEER_MESSAGE, 5, 5);
+	assert_false(is_readable());
+
+	put_as_waiter(6, 6);
+	scarce_after(0, true);
+	assert_int_equal(events_take(q, &e), ERR_NOMEM);
+	scarce_end();
+	expect(SEEDPEER_MESSAGE, 6, 6);
+	assert_false(is_readable());
+}
