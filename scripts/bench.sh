@@ -7,12 +7,15 @@
 # The files, shops, updates and deploy rows need root, and compare with rsync and
 # ansible-core if these and sshd are installed.
 #
+# It measures the programs and the library of the Debian packages, which it builds in
+# build/release/deb/bin; without dpkg-dev, those that `make install` would install.
+#
 # usage: scripts/bench.sh [OPTION]...
 #   --rounds N       how often everything is measured; medians count (5)
 #   --quick          one round and small sizes: does it work?
 #   --only ROW,...   some groups of rows (--help names them)
 #   --out DIR        for bench.json, bench.svg and bench.txt (build/bench)
-#   --bin DIR        measure the programs in DIR (build/release/bin, built here)
+#   --bin DIR        measure the programs in DIR instead
 #   --against DIR    compare with the programs in DIR, too
 #   --strict         status 1 when a bar is missed
 #   --help           all options
@@ -26,13 +29,22 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 
 BUILD=build/release
+programs=$BUILD/bin
+
+build() { env -u SEEDPEER_BIN make -s BUILD=$BUILD BIN=$BUILD/bin SAN= "$@"; }
 
 case " $* " in
 *' --help '* | *' -h '*) ;;
 *)
 	scripts/deps.sh --bench
-	make -s -j"$(nproc)" BUILD=$BUILD BIN=$BUILD/bin SAN= all benchmarks
+	build -j"$(nproc)" benchmarks
+	if [[ " $*" != *' --bin'[\ =]* ]] && command -v dpkg-buildflags >/dev/null; then
+		programs=$BUILD/deb/bin
+		build deb >&2
+	else
+		build -j"$(nproc)" all
+	fi
 	;;
 esac
 export PYTHONDONTWRITEBYTECODE=1
-exec python3 tests/bench/bench.py --bin $BUILD/bin --yards $BUILD/bench "$@"
+exec python3 tests/bench/bench.py --bin $programs --yards $BUILD/bench "$@"

@@ -10,7 +10,7 @@
 #            musl-gcc, a browser, node, locales, dpkg-dev
 #   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4 and XFS;
 #            on Debian debootstrap, gunicorn, uvicorn
-#   --bench  also what scripts/bench.sh cannot do without: python3
+#   --bench  also what scripts/bench.sh needs: python3, dpkg-dev
 #   --lint   also what scripts/lint.sh needs: clang-tidy, shellcheck, flake8, mypy
 #            and eslint, and the headers of cmocka, for the unit tests
 #
@@ -218,7 +218,7 @@ case ${1-} in
 --test) table+=$TEST_TABLE ;;
 --full) table+=$FULL_TABLE ;;
 --soak) table+=$SOAK_TABLE ;;
---bench) table+=$BENCH_TABLE ;;
+--bench) table+=$BENCH_TABLE$PACKAGE_TABLE ;;
 --lint) table+=$CMOCKA$LINTERS ;;
 *)
 	say "usage: scripts/deps.sh [--check | --test | --full | --soak | --bench | --lint]"
