@@ -59,7 +59,8 @@ def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
         f"useradd --system {re.search('^User=(.*)', unit, re.M)[1]}",
         re.search("^# (install .*)", unit, re.M)[1],
         f"cp /usr/share/seedpeer/shop/{name}.service /etc/systemd/system",
-        rf"printf '%s\n' {settings} >>/etc/seedpeer/config.ini",
+        rf"printf '%s\n' {settings} | install -Dm644 /dev/stdin "
+        f"/etc/seedpeer/config.ini.d/00-{name}.ini",
         "systemctl reload seedpeer-peer@any",
         f"systemctl enable --now {name}"]
 
