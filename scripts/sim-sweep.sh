@@ -2,14 +2,15 @@
 # Runs many simulated networks, each with its own troubles, and stops at the
 # first one that loses something or breaks a rule of docs/rules.md.
 #
-# usage: scripts/sim-sweep.sh [--values | --owners | --machines | --full-stores | --slow] [--from N] [--go-on] [COUNT]
+# usage: scripts/sim-sweep.sh [--values | --owners | --machines | --full-stores | --slow | --relayed] [--from N] [--go-on] [COUNT]
 #          COUNT scenarios (default 50), numbered from N (default: by the
 #          time); --go-on: do not stop at a breach; --values: scenarios of
 #          another series, in which daemons write values; --machines: of
 #          a third, in which known machines restart; --full-stores: the first
 #          series, with stores that are full of old messages; --slow:
 #          bursts and long streams beside one slow machine; --owners: owned
-#          keys, among forgers and daemons of earlier releases
+#          keys, among forgers and daemons of earlier releases; --relayed:
+#          messages, values and partitions among a few servers and relayed daemons
 #        scripts/sim-sweep.sh [--values | --owners | --machines | --slow] --fixed
 #          always the same few, for scripts/test.sh --full; under 40 s
 #
@@ -25,12 +26,13 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 FIXED_FROM=1 FIXED_COUNT=30
 FIXED_MACHINES=6 # scenarios of --machines that --values --fixed runs, too
 FIXED_OWNERS=20  # and of --owners
+FIXED_RELAYED=6  # and of --relayed
 REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
 FIXED_SLOW=(87 99 172 202 262) # scenarios of --slow that --fixed runs, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
-	echo 'usage: scripts/sim-sweep.sh [--values | --owners | --machines | --full-stores | --slow] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
+	echo 'usage: scripts/sim-sweep.sh [--values | --owners | --machines | --full-stores | --slow | --relayed] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
 	exit 2
 }
 
@@ -264,6 +266,29 @@ machine_scenario() {
 	options+=(--seed "$1")
 }
 
+# relayed_scenario NUMBER: fills options; the warm-up outlasts the five renewals
+# after which relayed daemons rotate rarely (R6)
+relayed_scenario() {
+	local servers
+	chance_state=$(($1 * $1 * 2654435761 + 86420))
+	below 1000
+	pick 2 3 3 4 6
+	servers=$REPLY
+	pick 4 8 16 40
+	options=(--peers $((servers + REPLY)) --servers "$servers" --warm 420)
+	draw --seeds 2 3 3
+	draw --latency 10-100 1-5 50-250
+	options+=(--publishers 3 --messages 20 --rate 5)
+	draw --partition 10 40 200 900
+	draw --writes 10 50
+	draw --keys 5 30
+	draw --value-faults 0 3 10
+	draw --without-values 0 0 0 0.2 0.5
+	below 8
+	[ "$REPLY" != 0 ] || options+=(--through-codec)
+	options+=(--seed "$1")
+}
+
 # slow_scenario NUMBER: fills options; a burst of 0.3 stores if it is odd, else a
 # stream of three
 slow_scenario() {
@@ -359,6 +384,11 @@ choose_owners() {
 	shown=(writes_taken records_refused records_replayed converged_after_s)
 }
 
+choose_relayed() {
+	series=relayed_scenario
+	shown=(reliability one_component_after_s writes_taken converged_after_s)
+}
+
 choose_slow() {
 	series=slow_scenario
 	shown=(stores healthy_ms usual_ms reported_lost redundancy)
@@ -379,6 +409,7 @@ while [ $# -gt 0 ]; do
 	--owners) choose_owners ;;
 	--machines) choose_machines ;;
 	--slow) choose_slow ;;
+	--relayed) choose_relayed ;;
 	--from)
 		[ $# -ge 2 ] || usage
 		need_number "$1" "$2" 999999
@@ -406,7 +437,9 @@ if [ -n "$fixed" ] && [ $series = value_scenario ]; then
 	run_all $(seq $FIXED_MACHINES) || exit 1
 	choose_owners
 	run_all $(seq $FIXED_OWNERS) || exit 1
-	count=$((count + FIXED_MACHINES + FIXED_OWNERS))
+	choose_relayed
+	run_all $(seq $FIXED_RELAYED) || exit 1
+	count=$((count + FIXED_MACHINES + FIXED_OWNERS + FIXED_RELAYED))
 fi
 if [ -n "$fixed" ] && [ $series = scenario ]; then
 	choose_slow

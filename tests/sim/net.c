@@ -58,8 +58,15 @@ static const struct peer *end_of(const struct sim *s, const struct conn *c,
 	return &s->peers.v[c->side[side].peer];
 }
 
+static bool is_spared(const struct sim *s, const struct peer *p)
+{
+	return s->net.spares_relayed && p->reach == REACH_RELAYED;
+}
+
 bool net_cut(const struct sim *s, const struct conn *c)
 {
+	if (is_spared(s, end_of(s, c, 0)) || is_spared(s, end_of(s, c, 1)))
+		return false;
 	return s->net.split && end_of(s, c, 0)->half != end_of(s, c, 1)->half;
 }
 
@@ -68,6 +75,7 @@ bool net_reaches_seed(const struct sim *s, uint32_t peer, uint32_t seed)
 	if ((s->net.seeds_down >> seed & 1) != 0)
 		return false;
 	return !(s->net.split || s->net.seed_split) ||
+	       is_spared(s, &s->peers.v[peer]) ||
 	       s->peers.v[peer].half == (seed & 1);
 }
 

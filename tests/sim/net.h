@@ -60,6 +60,7 @@ struct net {
 	uint32_t n, free; /* made so far; first unused one */
 	uint32_t used;
 	bool split, seed_split; /* halves do not hear each other */
+	bool spares_relayed;    /* relayed peers reach both halves of a split */
 	uint64_t seeds_down;    /* a bit for each seed that answers nobody */
 	int64_t split_ms;       /* since */
 	int64_t healed_ms;      /* the last time */

@@ -59,6 +59,8 @@ static const char help[] =
 	"  --relayed             every other peer is; if possible the slow "
 	"one\n"
 	"while peers join:\n"
+	"  --servers N           the first N are direct, and all others "
+	"relayed\n"
 	"  --seed-split S        the seeds are two sets that know different\n"
 	"                        peers, until S seconds later\n"
 	"values, after the stream:\n"
@@ -116,6 +118,7 @@ enum {
 	OPT_SLOW,
 	OPT_LINE,
 	OPT_RELAYED,
+	OPT_SERVERS,
 	OPT_SEED_SPLIT,
 	OPT_WRITES,
 	OPT_KEYS,
@@ -165,6 +168,7 @@ static const struct option table[] = {
 	{ "slow", required_argument, NULL, OPT_SLOW },
 	{ "line", required_argument, NULL, OPT_LINE },
 	{ "relayed", no_argument, NULL, OPT_RELAYED },
+	{ "servers", required_argument, NULL, OPT_SERVERS },
 	{ "seed-split", required_argument, NULL, OPT_SEED_SPLIT },
 	{ "writes", required_argument, NULL, OPT_WRITES },
 	{ "keys", required_argument, NULL, OPT_KEYS },
@@ -425,6 +429,9 @@ static void read_fault(struct options *o, int opt, const char *arg)
 		break;
 	case OPT_LINE:
 		o->line_mbits = read_rate("line", arg);
+		break;
+	case OPT_SERVERS:
+		o->servers = (uint32_t)read_count("servers", arg, 0, PEERS_MAX);
 		break;
 	case OPT_RELAYED:
 		o->relayed = true;

@@ -57,6 +57,7 @@ struct options {
 	enum slow_place slow_place;
 	double slow_mbits, line_mbits; /* slow_mbits 0: frozen */
 	bool relayed;                  /* every other peer is */
+	uint32_t servers;              /* later peers are relayed; 0: none */
 	int64_t warm_ms;
 	bool full_stores; /* all peers fill them before the stream */
 	bool consumers, through_codec, full_checks, go_on, json;

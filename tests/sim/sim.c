@@ -46,6 +46,8 @@ static void start(struct sim *s, uint32_t place)
 {
 	if (s->options.relayed)
 		s->peers.reach = s->peers.n % 2 ? REACH_RELAYED : REACH_DIRECT;
+	if (s->options.servers > 0 && s->peers.n >= s->options.servers)
+		s->peers.reach = REACH_RELAYED;
 	peers_start(s, place != NOBODY ? place : peers_new_place(s));
 }
 

@@ -126,3 +126,25 @@ TEST(all_rotate_every_period_during_a_partition_which_then_heals)
 	assert_in_range(rotating_percent(s), 5, 25);
 	scenario_end(s);
 }
+
+TEST(shops_rejoin_servers_that_stay_partitioned_within_a_period)
+{
+	for (unsigned draw = 1; draw <= 10; draw++) {
+		char options[64];
+		struct sim *s;
+
+		snprintf(options, sizeof options,
+			 "--seeds 2 --writes 1 --seed %u", draw);
+		s = fleet(options, 4, 8);
+		for (uint32_t i = 0; i < s->peers.n; i++)
+			s->peers.v[i].half = i % 2;
+		net_split(s);
+		run(s, 15 * MINUTE_MS);
+		assert_false(is_whole(s));
+		s->net.spares_relayed = true;
+		UNTIL(s, 70000, is_whole(s));
+		run(s, SETTLE_MS);
+		assert_int_equal(rotating_percent(s), 100);
+		scenario_end(s);
+	}
+}
