@@ -440,6 +440,17 @@ TEST(evictions_are_saved_with_the_drop_of_their_rows)
 	finish(f);
 }
 
+TEST(an_eviction_that_can_wait_does_not_delay_an_earlier_change)
+{
+	struct fixture *f = with_waiting_evictions();
+
+	play(f, "0 sends b1 a603");
+	save(f);
+	assert_int_equal(disk.run_count, 2);
+	assert_int_equal(disk.lost, 4);
+	finish(f);
+}
+
 TEST(a_start_after_a_crash_repeats_waiting_evictions)
 {
 	struct fixture *f = with_waiting_evictions();

@@ -174,3 +174,70 @@ TEST(a_start_resumes_the_relayed_address_unless_the_machine_has_moved)
 	assert_int_equal(rmdir(folder), 0);
 	buf_free(&why);
 }
+
+static int64_t now_ms = 86400000;
+static uint16_t first_port; /* of the two known peers, 1 or 2 */
+
+/* tests/rules.mk wraps the real functions with these. */
+int64_t __wrap_clock_ms(void);
+size_t __wrap_hub_known(struct hub *h, struct known_peer out[KNOWN_MAX]);
+uint64_t __wrap_hub_next_seq(struct hub *h, struct identity *self);
+struct identity __wrap_hub_self(struct hub *h);
+
+int64_t __wrap_clock_ms(void)
+{
+	return now_ms;
+}
+
+size_t __wrap_hub_known(struct hub *h, struct known_peer out[KNOWN_MAX])
+{
+	(void)h;
+	out[0].addr = out[1].addr =
+		(struct addr){ { 10, 0, 0, 1 }, first_port, .family = ADDR_V4 };
+	out[1].addr.port = (uint16_t)(3 - first_port);
+	return 2;
+}
+
+uint64_t __wrap_hub_next_seq(struct hub *h, struct identity *self)
+{
+	*self = __wrap_hub_self(h);
+	return 1;
+}
+
+struct identity __wrap_hub_self(struct hub *h)
+{
+	(void)h;
+	return (struct identity){ .incarnation = 1 };
+}
+
+/* Returns the port of the first known peer in the file, after that time. */
+static uint16_t saved_port_after(struct member *me, int64_t ms)
+{
+	now_ms += ms;
+	memory_go_on(me);
+	memory_open(me);
+	return me->memory.last.known[0].addr.port;
+}
+
+TEST(reordered_peers_are_written_after_an_hour_and_at_the_end)
+{
+	char folder[] = "/tmp/seedpeer-XXXXXX";
+	static struct member me = { .bound.port = 1 };
+	struct buf why = { 0 };
+
+	assert_int_equal(state_open(&me.state, mkdtemp(folder), &why), ERR_OK);
+	first_port = 1;
+	assert_int_equal(saved_port_after(&me, 0), 1);
+	first_port = 2;
+	assert_int_equal(saved_port_after(&me, 3590000), 1);
+	assert_int_equal(saved_port_after(&me, 10000), 2);
+	first_port = 1;
+	assert_int_equal(saved_port_after(&me, 10000), 2);
+	memory_end(&me);
+	assert_int_equal(saved_port_after(&me, 0), 1);
+	unlink(state_path(me.state, "memory"));
+	unlink(state_path(me.state, "lock"));
+	state_close(me.state);
+	assert_int_equal(rmdir(folder), 0);
+	buf_free(&why);
+}

@@ -22,7 +22,7 @@ static const struct identity elsewhere = {
 	.incarnation = 1, .addr = { { 192, 0, 2, 2 }, 1, .family = ADDR_V4 }
 };
 static int64_t now_ms;
-static struct batch *arrived; /* for the next read of the store */
+static struct buf arrived; /* batches, one for each read of the store */
 
 /* tests/rules.mk wraps the real functions with these. */
 int64_t __wrap_clock_ms(void);
@@ -36,13 +36,16 @@ int64_t __wrap_clock_ms(void)
 
 bool __wrap_hub_read(struct hub *h, struct cursor *c)
 {
-	struct slice all = batch_all(arrived);
+	struct batch *b = *(struct batch **)(void *)arrived.data;
+	struct slice all = batch_all(b);
 	struct sub_event e = sub_event_of(&all);
 
 	(void)h;
 	c->put(c->ctx, &e);
 	c->place++;
-	return false;
+	batch_release(b);
+	buf_drop(&arrived, sizeof(struct batch *));
+	return arrived.len > 0;
 }
 
 enum fate __wrap_hub_fate(struct hub *h, struct range *r)
@@ -71,6 +74,7 @@ static void begin(struct fixture *f)
 
 static void end(struct fixture *f)
 {
+	buf_free(&arrived);
 	buf_free(&f->guest.skipped);
 	framed_close(&f->guest.conn);
 	framed_close(&f->client);
@@ -78,17 +82,23 @@ static void end(struct fixture *f)
 
 FIXTURE(begin, end);
 
-static void arrive(struct fixture *f, const struct identity *run, uint64_t seq,
-		   const char *topic)
+static void store(struct fixture *f, const struct identity *run, uint64_t seq,
+		  const char *topic)
 {
 	struct msg_message m = { .origin = *run,
 				 .seq = seq,
 				 .topic = { topic, strlen(topic) } };
+	struct batch *b = batch_from(m, 1);
 
-	arrived = batch_from(m, 1);
+	buf_add(&arrived, &b, sizeof(struct batch *));
 	f->host.now.end++;
+}
+
+static void arrive(struct fixture *f, const struct identity *run, uint64_t seq,
+		   const char *topic)
+{
+	store(f, run, seq, topic);
 	guest_feed(&f->host, &f->guest);
-	batch_release(arrived);
 }
 
 static char letter_of(enum message_type type)
@@ -136,6 +146,14 @@ FIXTURE_TEST(a_message_of_the_same_run_brings_the_report_at_once)
 	assert_string_equal(sent(f), "MH");
 	arrive(f, &first_run, 3, "other");
 	assert_string_equal(sent(f), "");
+}
+
+FIXTURE_TEST(a_later_message_of_another_origin_does_not_delay_the_report)
+{
+	store(f, &first_run, 1, "other");
+	store(f, &first_run, 2, "mine");
+	arrive(f, &elsewhere, 1, "mine");
+	assert_string_equal(sent(f), "MMH");
 }
 
 /* An ordered client would hold that message back. */

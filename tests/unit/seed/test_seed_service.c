@@ -936,3 +936,18 @@ SEED_TEST(it_stops_at_once_whatever_it_is_doing)
 	talk_close(&idle);
 	talk_close(&done);
 }
+
+TEST_WITH(only_a_renewal_that_wants_no_peers_omits_the_machines, begin, end)
+{
+	struct message m = { .type = MSG_REGISTER,
+			     .reg = { .about = "shop", .machine = true } };
+
+	start_seed();
+	m.reg.id = peer_new()->id;
+	m.reg.lease = ask_list(&m).list.lease;
+	assert_int_equal(ask_list(&m).list.machines.n, 1);
+	m.reg.has_lease = true;
+	assert_int_equal(ask_list(&m).list.machines.n, 0);
+	m.reg.want = 1;
+	assert_int_equal(ask_list(&m).list.machines.n, 1);
+}

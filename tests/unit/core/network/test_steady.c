@@ -148,3 +148,79 @@ TEST(shops_rejoin_servers_that_stay_partitioned_within_a_period)
 		scenario_end(s);
 	}
 }
+
+/* Returns how many links of relayed peers lead to a steady direct one. */
+static unsigned steady_uplinks(const struct sim *s)
+{
+	unsigned count = 0;
+
+	for (uint32_t peer = 0; peer < s->peers.n; peer++) {
+		const struct peer *p = &s->peers.v[peer];
+		const struct link_state *l = p->node->n.links;
+
+		for (unsigned i = 0; i < LINK_SLOTS; i++)
+			count += p->reach == REACH_RELAYED && l[i].up &&
+				 !addr_is_relayed(&l[i].info.id.addr) &&
+				 l[i].steady;
+	}
+	return count;
+}
+
+/* Asserts that an event at both servers ends the steady state of all shops. */
+static void assert_disturbs(struct sim *s, struct event ev)
+{
+	assert_true(steady_uplinks(s) > 0);
+	for (uint32_t i = 0; i < 2; i++)
+		peers_step(s, i, &ev, &(struct cause){ NOBODY, NOBODY, 0 });
+	run(s, 1000);
+	assert_int_equal(steady_uplinks(s), 0);
+	scenario_end(s);
+}
+
+TEST(a_reload_ends_the_steady_state)
+{
+	struct sim *s = fleet("--seeds 3 --writes 1", 2, 4);
+
+	assert_disturbs(
+		s, (struct event){ .kind = EV_CONFIG, .config = &s->config });
+}
+
+TEST(an_incomplete_table_ends_the_steady_state)
+{
+	struct sim *s = fleet("--seeds 3 --writes 1", 2, 4);
+
+	for (uint32_t i = 0; i < 2; i++)
+		s->peers.v[i].node->x->table.complete = false;
+	assert_disturbs(s, (struct event){ .kind = EV_TICK });
+}
+
+TEST(a_seed_that_fails_ends_the_steady_state)
+{
+	struct sim *s = fleet("--seeds 3 --writes 1", 2, 4);
+
+	assert_disturbs(s, (struct event){ .kind = EV_SEED,
+					   .seed.question = ASK_LIST });
+}
+
+/* A renewal's answer lists a server that cannot be reached. */
+TEST(a_failed_dial_to_a_server_ends_the_steady_state)
+{
+	struct sim *s = fleet("--seeds 1 --writes 1", 2, 4);
+	struct addr absent = peers_addr(99);
+	struct msg_peer_list list = { .peers = { &absent, 1 } };
+
+	assert_true(steady_uplinks(s) > 0);
+	for (uint32_t i = 0; i < 2; i++) {
+		struct registration *g = &s->peers.v[i].node->m.registration;
+
+		UNTIL(s, 2 * MINUTE_MS, g->round.active);
+		peers_step(s, i,
+			   &(struct event){ .kind = EV_SEED,
+					    .seed = { .question = ASK_LIST,
+						      .answered = true,
+						      .list = &list } },
+			   &(struct cause){ NOBODY, NOBODY, 0 });
+	}
+	UNTIL(s, 30000, steady_uplinks(s) == 0);
+	scenario_end(s);
+}
