@@ -7,7 +7,7 @@ from pathlib import Path
 
 import hosts
 import pytest
-from net import wait_until
+from net import PEER, wait_until
 from routers import all_answer, shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -28,7 +28,9 @@ def follow(heading, machine):
     assert commands
     processes = machine.process, getattr(machine, "seed", None)
     pids = " ".join(str(process.pid) for process in processes if process)
-    script = "\n".join([f"systemctl() {{ kill -HUP {pids}; }}", *commands])
+    script = "\n".join([f"systemctl() {{ kill -HUP {pids}; }}",
+                        f'seedpeer-peer() {{ "{PEER}" -c /etc/seedpeer/config.ini "$@"; }}',
+                        *commands])
     before = changes(machine)
     hosts.run(["bash", "-e"], script.replace("/etc/seedpeer", str(machine.directory)))
     wait_until(lambda: changes(machine) > before, 10, "the daemon takes the new interval")

@@ -4,9 +4,6 @@
 #include "io/os/clock.h"
 
 #define PAUSED "trial \n"
-#define KEPT                                                               \
-	"; machines that have begun to install it keep it, unless a step " \
-	"fails"
 
 /* Decides about the key of a release or of its content. */
 static bool is_deleted(const struct listing *l, const char *key,
@@ -70,10 +67,15 @@ bool cleanup_run(seedpeer *p, const struct release *own, const struct tally *t,
 		    error_text());
 	else if (which == CLEANUP_PAUSE)
 		SAY("the release is withdrawn, but downloads continue; repeat "
-		    "the push to resume" KEPT);
+		    "the push to resume");
 	else if (t->of[VERDICT_APPLIED] < t->total && which == CLEANUP_OWN)
-		SAY("the release is withdrawn%s", begun ? KEPT : "");
+		SAY("the release is withdrawn");
 	else if (t->of[VERDICT_APPLIED] < t->total)
 		SAY("the release remains offered to the other machines");
+	if (ok && (which == CLEANUP_PAUSE ||
+		   (which == CLEANUP_OWN && begun &&
+		    t->of[VERDICT_APPLIED] < t->total)))
+		SAY("machines that have begun to install it keep it, unless a "
+		    "step fails");
 	return ok;
 }

@@ -110,7 +110,7 @@ def test_a_signal_withdraws_a_release_unless_it_is_stable(net):
         with fleet.held_at(a, "trial") as push:
             push.send_signal(number)
             said = finish(push).expect("1 no-answer skipped").stderr
-            assert "the release is withdrawn; machines that have begun" in said
+            assert "the release is withdrawn\ndeploy: machines that have begun" in said
         fleet.wait_status("1 ahead applied")
         assert fleet.read("app") == ["trial", "stable"] and fleet.offered() == ["stable"]
         with fleet.held_at(a, "nohup", prefix=["nohup"]) as push:

@@ -85,15 +85,13 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
     ann = Operator(net, monkeypatch, "shop18")
     shop = ann.site.first
     before = shop.file("config.ini")
-    local = shop.directory / "config.ini.d/00-metered.ini"
-    ann.type(f"printf '[liveness]\\nbusy_interval = 5m\\n' | install -Dm644 /dev/stdin {local}")
     ann.follow(settings)
     assert "\ntags = role=shop\n" in ann.type("seedpeer-peer print-config")
     ann.type("cp -r settings typo; sed -i s/^data/dato/ typo/10-all.ini")
     assert re.search("10-all.ini:4: unknown key .dato.*; restored",
                      ann.type("seedpeer-deploy push settings.target typo/ --sign ann", 1))
     ann.follow(settings)
-    assert shop.file("config.ini") == before and local.exists()
+    assert shop.file("config.ini") == before
     ann.type("seedpeer-peer put banner sale --applied")
     assert shop.file("banner") == "sale"
 

@@ -55,12 +55,13 @@ def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
     unit = (SOURCE.parent / f"{name}.service").read_text()
     commands = next(text for text in PAGE.split("\n\n") if f"enable --now {name}" in text)
     settings = " ".join(f"'{line}'" for line in re.findall("^#   (.*)", unit, re.M))
+    first = re.findall("'.*?'", settings)[1]
     assert commands.split("\n    # ")[1:] == [
         f"useradd --system {re.search('^User=(.*)', unit, re.M)[1]}",
         re.search("^# (install .*)", unit, re.M)[1],
         f"cp /usr/share/seedpeer/shop/{name}.service /etc/systemd/system",
-        rf"printf '%s\n' {settings} | install -Dm644 /dev/stdin "
-        f"/etc/seedpeer/config.ini.d/00-{name}.ini",
+        f"grep -qx {first} /etc/seedpeer/config.ini || "
+        rf"printf '%s\n' {settings} >>/etc/seedpeer/config.ini",
         "systemctl reload seedpeer-peer@any",
         f"systemctl enable --now {name}"]
 

@@ -73,9 +73,11 @@ def test_a_term_that_has_moved_is_detected(tmp_path):
     assert list(moved_terms(page)) == ["complete (b.md#old)"]
 
 
-def test_no_recipe_appends_to_the_configuration():
+def test_a_recipe_appends_to_the_configuration_only_once():
     """A second run would repeat a key, which is an error."""
-    assert not [page.name for page in USER_PAGES if re.search(r">> *\S*\.ini\b", prose(page))]
+    lines = [line for page in USER_PAGES for line in re.findall(r".*>> *\S*\.ini\b", prose(page))]
+    guarded = re.compile(r"# grep -qx ('.*?') (\S+) \|\| printf .*\1.* >>\2$")
+    assert lines and not [line for line in lines if not guarded.search(line)]
 
 
 def test_the_pages_for_users_have_the_names_of_the_package():

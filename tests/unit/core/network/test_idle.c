@@ -22,6 +22,7 @@ static const char *recipe(void)
 	while (fgets(line, sizeof line, page) != NULL && line[0] != '#')
 		for (char *at = line; (at = strstr(at, " '")) != NULL; at++)
 			if (sscanf(at, " '[%31[a-z]]", section) != 1 &&
+			    *section != '\0' &&
 			    sscanf(at, " '%31[a-z_] = %31[^']", key, value) ==
 				    2)
 				n += snprintf(
