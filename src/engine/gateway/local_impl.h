@@ -68,6 +68,7 @@ struct guest {
 	struct buf skipped;
 	int64_t skipped_ms; /* when the first of them was noted */
 	bool overtaken;     /* a message of one of their origins was sent */
+	size_t turn_bytes;  /* pace_bytes at the start of this turn */
 	/* Its read rate: the bytes sent since pace_ms. It counts as an active
 	 * reader until reading_ms, which is INT64_MAX while it is up to date.
 	 */

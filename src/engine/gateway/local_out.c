@@ -124,6 +124,8 @@ static size_t send_filtered(struct guest *g, const struct sub_event *e)
 	}
 	if (!all)
 		note_skipped(g, &e->range);
+	/* After a repair, the store may have the later message first. */
+	g->overtaken |= !all && before > g->turn_bytes;
 	if (g->pace_bytes > before && !g->overtaken)
 		g->overtaken = has_skipped(g, &e->range.run.addr);
 	return 1;
@@ -286,12 +288,12 @@ static void stream(struct host *h, struct guest *g)
 {
 	const struct cursor *c = &g->cursor;
 	bool first = !c->begun;
-	size_t before = g->pace_bytes;
 
+	g->turn_bytes = g->pace_bytes;
 	g->more = !c->current || c->awaits || c->place < h->now.end ||
 		  c->revision < h->now.revision;
 	for (int i = 0; i < TURN_READS && g->more && !g->conn.out.failed &&
-			g->pace_bytes - before < TURN_BYTES;
+			g->pace_bytes - g->turn_bytes < TURN_BYTES;
 	     i++)
 		send_next(h, g);
 	if ((first && c->skips) ||

@@ -176,3 +176,10 @@ FIXTURE_TEST(a_pending_report_precedes_a_loss_and_does_not_delay_it)
 	(void)guest_hear(&f->host, &f->guest);
 	assert_string_equal(sent(f), "HN");
 }
+
+FIXTURE_TEST(a_repair_behind_a_sent_message_brings_the_report_at_once)
+{
+	store(f, &first_run, 2, "mine");
+	arrive(f, &first_run, 1, "other");
+	assert_string_equal(sent(f), "MH");
+}
