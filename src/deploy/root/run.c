@@ -89,7 +89,7 @@ void run_await_boot(void)
 	ask_systemd("--wait");
 }
 
-static bool is_shutdown_near(int64_t near_ms)
+bool run_is_shutdown_scheduled(int64_t near_ms)
 {
 	char *argv[] = { "busctl",
 			 "get-property",
@@ -109,7 +109,7 @@ static bool is_shutdown_near(int64_t near_ms)
 /* logind comes first, because it hands a shutdown over to systemd. */
 bool run_expects_shutdown(int64_t near_ms)
 {
-	return is_shutdown_near(near_ms) || ask_systemd(NULL);
+	return run_is_shutdown_scheduled(near_ms) || ask_systemd(NULL);
 }
 
 void run_await_shutdown(void)

@@ -21,6 +21,8 @@ void run_await_boot(void);
 bool run_is_shutting_down(void);
 /* Makes each later program end as at its timeout, once fd is readable. */
 void run_stop_at(int fd);
+/* Returns whether logind has a shutdown that is due within near_ms. */
+bool run_is_shutdown_scheduled(int64_t near_ms);
 /* Returns whether a shutdown has begun, or is due within near_ms. */
 bool run_expects_shutdown(int64_t near_ms);
 /* Exits once a near shutdown begins. Returns if there is none, if it is

@@ -202,7 +202,7 @@ bool serve_courier(int channel, int responder, int stop_fd,
 	notify_ready();
 	in.mark = mark_state(&in.records);
 	run_await_boot();
-	in.reboots = run_expects_shutdown(REBOOT_LOOP_MS);
+	in.reboots = run_is_shutdown_scheduled(REBOOT_LOOP_MS);
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
 		if (r->resume != RESUME_NOTHING) {
 			install_resume(&in, r);
