@@ -258,12 +258,14 @@ EXPECTED["0.10.0"] = dict.fromkeys((
     "[ask_as_another_user]",
     "test_concurrent_calls.py::test_async_queries_wait_for_their_turn_and_for_a_place",
 ), "it expects the daemon to refuse a 65th query of another name, which now has a place")
-EXPECTED["0.10.0"] |= {
-    "test_versions.py::test_the_library_has_the_number_of_this_version":
-        "it expects the version number of its own release",
-    "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
-        "it looks for the new command owner in the old manual",
-}
+EXPECTED["0.10.0"]["test_versions.py::test_the_library_has_the_number_of_this_version"] = (
+    "it expects the version number of its own release")
+for version in "0.9.0", "0.10.0":
+    EXPECTED[version] |= {
+        "test_packaging.py::"
+        "test_manual_pages_and_completion_know_all_words_and_every_example_works":
+            "it looks for the new command owner in the old manual",
+    }
 for version in "0.8.0", "0.9.0", "0.10.0":
     EXPECTED[version] |= {
         "test_exclusion_forgets.py::"

@@ -115,7 +115,7 @@ static void commit(const char *key, const char *text, bool marks)
 	struct value_changes c = { .only_marks = marks, .handled = &handled };
 
 	handled++;
-	memcpy(data, text, strlen(text));
+	memcpy(data, text, strlen(text) + 1);
 	record_add(&b, &(struct record){ .key = text_of(key),
 					 .writer = text_of("w"),
 					 .data = { data, sizeof data },
