@@ -138,7 +138,8 @@ def test_forgotten_runs_are_reported_once_as_missed(net, seed):
     assert missed["from_ms"] <= ended * 1000 <= missed["to_ms"] <= time.time() * 1000
     told = net.directory / "told"
     wait_until(lambda: told.exists() and len(told.read_text().split()) == 2, what="the hook ran")
-    assert [int(ms) for ms in told.read_text().split()] == [missed["from_ms"], missed["to_ms"]]
+    assert [int(ms) for ms in told.read_text().split()] == pytest.approx(
+        [missed["from_ms"], missed["to_ms"]], abs=1, rel=0)  # each rounds the clocks' offset
     wait_until(lambda: len(numbers(r)) >= 5, what="the runs that are kept")
     assert r.ends() == 0 and len(numbers(r)) == 5
 

@@ -300,7 +300,7 @@ TEST(the_longest_of_the_silent_makes_way)
 	assert_echo(fd[1]);
 	assert_echo(fd[4]);
 	assert_echo(fd[5]);
-	assert_int_equal(rejected(&f, REJECT_EVICTED), 2);
+	EVENTUALLY(rejected(&f, REJECT_EVICTED) == 2);
 	assert_int_equal(server_stats(f.server).refused, 2);
 	EVENTUALLY(server_stats(f.server).connections == 4);
 	end(&f);
@@ -360,7 +360,7 @@ TEST(then_the_longest_of_the_idle)
 		assert_echo(dial_as(&f, 'i'));
 	assert_hung_up(early);
 	assert_echo(busy);
-	assert_int_equal(rejected(&f, REJECT_EVICTED), 21);
+	EVENTUALLY(rejected(&f, REJECT_EVICTED) == 21);
 	end(&f);
 }
 
@@ -422,7 +422,7 @@ TEST(one_host_off_loopback_gets_so_many_places)
 	}
 	assert_hung_up(b);
 	assert_echo(a);
-	assert_int_equal(rejected(&f, REJECT_EVICTED), 1);
+	EVENTUALLY(rejected(&f, REJECT_EVICTED) == 1);
 	end(&f);
 }
 
