@@ -123,7 +123,7 @@ static void tick(struct step *s, const struct machine_list *expected)
 	/* An incomplete table needs the machines in the seeds' answers (R25).
 	 */
 	if (s->x == NULL || !s->x->table.complete)
-		steady_disturb(s);
+		liveness_disturb(s);
 	overlay_tick(s);
 	gossip_tick(s);
 	exchange_tick(s, candidates_dialed(s) > 0 ||

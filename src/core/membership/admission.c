@@ -397,7 +397,7 @@ static void on_failed(struct step *s, const struct dial *d,
 	struct identity id = { .addr = d->to.addr };
 
 	if (!addr_is_relayed(&id.addr))
-		steady_disturb(s);
+		liveness_disturb(s);
 	/* R4: only what a seed listed; others know nothing of it anyway. */
 	if (!addr_is_none(&d->to.via) || d->purpose == DIAL_CHECK)
 		return;

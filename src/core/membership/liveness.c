@@ -53,6 +53,17 @@ void liveness_reassure(struct step *s, uint8_t slot)
 	send_reply(s, slot, NONCE_MAX); /* which link_ping never uses */
 }
 
+void liveness_disturb(struct step *s)
+{
+	bool held = steady_holds(s);
+
+	s->m->registration.calm = 0;
+	for (uint8_t i = 0; held && i < LINK_SLOTS; i++)
+		if (s->n->links[i].up &&
+		    addr_is_relayed(&s->n->links[i].info.id.addr))
+			liveness_reassure(s, i);
+}
+
 bool liveness_on_reply(struct step *s, uint8_t slot,
 		       const struct msg_liveliness_reply *m)
 {

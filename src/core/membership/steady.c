@@ -48,17 +48,6 @@ bool steady_holds(const struct step *s)
 	return backbone_is_member(s) && has_only_daemons_in_backbone(s->n);
 }
 
-void steady_disturb(struct step *s)
-{
-	bool held = steady_holds(s);
-
-	s->m->registration.calm = 0;
-	for (uint8_t i = 0; held && i < LINK_SLOTS; i++)
-		if (s->n->links[i].up &&
-		    addr_is_relayed(&s->n->links[i].info.id.addr))
-			liveness_reassure(s, i);
-}
-
 /* The incarnation keeps daemons that were disturbed together out of step. */
 bool steady_count_renewal(struct step *s)
 {
