@@ -46,7 +46,7 @@ def test_only_what_a_listed_key_has_signed_is_run(net):
     unsigned.text = unsigned.text.partition("-----BEGIN")[0]
     solo.offer(unsigned)
     assert solo.wait_error(unsigned).startswith("signature:")
-    assert os.listdir(solo.first.directory / "agent") == ["app.state"]
+    assert sorted(os.listdir(solo.first.directory / "agent")) == ["app.state", "mark"]
     extended = Release(target, TWO, solo.key)
     extended.text += f"reload = {solo.note('appended')}\n"
     solo.offer(extended)
