@@ -43,9 +43,8 @@ def build(source, files, program):
 
 def parser_files(root, suffix):
     """Returns the sources or the objects of the parser."""
-    patterns = ["base/*", "config/*", "io/settings/*", *(
-        f"io/os/{name}" for name in ("clock", "clofork", "complain", "dropins", "files", "guest",
-                                    "modes"))]
+    system = "clock", "clofork", "complain", "dropins", "files", "guest", "modes"
+    patterns = ["base/*", "config/*", "io/settings/*", *(f"io/os/{name}" for name in system)]
     return [path for pattern in patterns for path in sorted(root.glob(pattern + suffix))
             if path.stem not in ("reload", "service_user")]
 
