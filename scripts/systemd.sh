@@ -239,6 +239,8 @@ serve_metrics() {
 	on_all "$(documented monitoring Prometheus 1)"
 	names=$(section monitoring Prometheus | grep '^|' | grep -oE 'seedpeer_\w+(\{[^}]*\})?')
 	for name in $names; do
+		# A new store has too little traffic for an estimate.
+		[ "$name" != seedpeer_store_window_seconds ] || continue
 		eventually on alpha "$(metric "${name//[\{\}]/.}[ {]")"
 	done
 	on alpha "$(documented monitoring 'See the network' 1)
