@@ -258,8 +258,6 @@ EXPECTED["0.10.0"] = dict.fromkeys((
     "[ask_as_another_user]",
     "test_concurrent_calls.py::test_async_queries_wait_for_their_turn_and_for_a_place",
 ), "it expects the daemon to refuse a 65th query of another name, which now has a place")
-EXPECTED["0.10.0"]["test_versions.py::test_the_library_has_the_number_of_this_version"] = (
-    "it expects the version number of its own release")
 for version in "0.9.0", "0.10.0":
     EXPECTED[version] |= {
         "test_packaging.py::"
@@ -273,6 +271,11 @@ for version in "0.8.0", "0.9.0", "0.10.0":
             "it counts an agent's reserved values, and there is one more, for its boots"
         for state in ("relayed", "frozen", "off")
     }
+
+EXPECTED["0.11.0"] = {}
+for version in "0.10.0", "0.11.0":
+    EXPECTED[version]["test_versions.py::test_the_library_has_the_number_of_this_version"] = (
+        "it expects the version number of its own release")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
