@@ -5,6 +5,7 @@
 #include "deploy/pure/boots.h"
 #include "deploy/pure/report.h"
 
+/* It is stored as it is; docs/formats.md has the layout. */
 struct mark_file {
 	char boot_id[40];
 	uint64_t device; /* of the folder; another mount counts as a boot */

@@ -15,7 +15,6 @@ TEST(only_a_boot_or_another_mount_replaces_the_mark)
 	struct mark_file first = mark_renew(fd, "/tmp", "a"), next;
 
 	assert_int_equal(unlink(path), 0);
-	assert_true(first.mark.found == MARK_NONE);
 	next = mark_renew(fd, "/tmp", "a,b");
 	assert_memory_equal(&next.mark, &first.mark, sizeof first.mark);
 	assert_string_equal(next.signers, "a");
@@ -36,3 +35,47 @@ TEST(a_mark_that_cannot_be_written_is_not_reported)
 	assert_true(mark_renew(-1, "/tmp", "").mark.left == 0);
 	close(fd);
 }
+
+/* Returns the mark that a boot finds in a file with these bytes. */
+static uint64_t find(const char *folder, const void *bytes, size_t n)
+{
+	char path[] = FILE_NAME;
+	int fd = mkostemp(path, O_CLOEXEC);
+	uint64_t found;
+
+	assert_int_equal(unlink(path), 0);
+	assert_int_equal(write(fd, bytes, n), n);
+	found = mark_renew(fd, folder, "").mark.found;
+	close(fd);
+	return found;
+}
+
+/* /proc stands for a disk, because /tmp may be a tmpfs or an overlay. */
+TEST(new_folders_have_the_same_mark_only_in_ram)
+{
+	uint64_t first = find("/proc", "", 0);
+
+	assert_true(find("/proc", "", 0) != first);
+	assert_true(find("/dev/shm", "", 0) == MARK_NONE);
+}
+
+TEST(the_mark_of_an_image_is_found_on_any_file_system)
+{
+	const uint64_t image[640 / 8] = { [56 / 8] = 0x0102030405060708 };
+
+	assert_true(find("/proc", image, sizeof image) == image[56 / 8]);
+	assert_true(find("/dev/shm", image, sizeof image) == image[56 / 8]);
+}
+
+/* The layout in docs/formats.md. It has no padding, on 32 or on 64 bits. */
+#define STORED_AT(member, offset, size)                                  \
+	_Static_assert(offsetof(struct mark_file, member) == (offset) && \
+			       sizeof((struct mark_file){ 0 }.member) == \
+				       (size),                           \
+		       #member)
+STORED_AT(boot_id, 0, 40);
+STORED_AT(device, 40, 8);
+STORED_AT(mark.found, 48, 8);
+STORED_AT(mark.left, 56, 8);
+STORED_AT(signers, 64, 576);
+_Static_assert(sizeof(struct mark_file) == 640, "the size of a mark");
