@@ -298,3 +298,28 @@ def test_a_new_disk_without_the_tag_is_a_problem_until_the_target_is_removed(net
     assert problems(fleet) == []
     replace_disk()
     assert problems(fleet) == []
+
+
+def test_the_advice_after_a_change_of_role_works(net):
+    fleet = Solo(net, peer__tags="role=web")
+    host, removal = fleet.first, ("--remove", "--machine", "a")
+
+    def check_as(role):
+        host.stop_agent()
+        host.set(peer__tags=f"role={role}")
+        host.restart()
+        host.start_agent()
+        return Outcome(host.deploy("check", "--json"))
+
+    fleet.applies(fleet.target("app", tags="role=web"), "1")
+    assert "current tags" in check_as("spare").expect("1 unselected").stderr
+    refusal = fleet.push(fleet.target("app", tags="role=web"), *removal).expect("1")
+    assert "current tags" in refusal.stderr and fleet.app.exists()
+    fleet.push(fleet.target("app", tags="role=spare"), *removal).expect("0 applied")
+    assert problems(fleet) == []
+
+    assert "push the release" in check_as("web").expect("1 ahead").stderr
+    assert not fleet.app.exists()
+    fleet.push(fleet.target("app", tags="role=web"), fleet.source("1"),
+               "--machine", "a").expect("0 applied")
+    assert problems(fleet) == []
