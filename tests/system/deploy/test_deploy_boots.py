@@ -1,11 +1,12 @@
 """A machine that forgets at each boot is recognized, and a missed release waits for its disk."""
 
 import shutil
+import subprocess
 
 import pytest
 from deploy_fleet import Outcome
 from deploy_reboots import Systemd
-from deploy_solo import Release, Solo, entry, public
+from deploy_solo import Release, Solo, entry, folder, public
 from exclusion import Site, assert_refusal
 from net import wait_until
 
@@ -169,3 +170,46 @@ def test_only_a_missed_release_waits_for_its_disk(net):
     shutil.rmtree(away)
     boot_without_the_disk("6", "app: applied", "trial a")
     assert "waiting for its disk" not in host.agent.err()
+
+
+def boot_after_a_release(fleet, target):
+    host = fleet.first
+    host.stop_agent()
+    fleet.offer(Release(target, entry("d", ".") + entry("f", "data", "2", "644"), fleet.key))
+    host.down()
+    host.up()
+    host.start_agent()
+
+
+@pytest.mark.parametrize("deleted", ["in", "in/app/data"])
+def test_files_that_a_step_has_deleted_cause_no_wait(net, deleted):
+    fleet = Solo(net)
+    target = fleet.target("app", path=folder(fleet.root / "in") / "app",
+                          reload=f"rm -r {fleet.root / deleted}")
+    fleet.applies(target, folder(fleet.work / "one", data="1"))
+    boot_after_a_release(fleet, target)
+    wait_until(lambda: "app: applied" in fleet.first.agent.err(), 30)
+    assert "waiting for its disk" not in fleet.first.agent.err()
+
+
+@pytest.mark.hosts
+@pytest.mark.parametrize("same_id", [False, True])
+def test_empty_folders_below_the_mount_point_do_not_end_the_wait(net, same_id):
+    fleet = Solo(net)
+    host, target = fleet.first, fleet.target("app")
+    disk = fleet.root if same_id else folder(fleet.work / "disk")
+
+    def mount():
+        subprocess.run(["nsenter", "-m", "-t", str(host.agent.pid),
+                        "mount", "--bind", disk, fleet.root], check=True)
+
+    fleet.restart_agent(prefix=["unshare", "-m"])
+    mount()
+    fleet.applies(target, folder(fleet.work / "one", data="1"))
+    shutil.rmtree(fleet.app, ignore_errors=True)
+    folder(folder(fleet.app) / "cache")
+    boot_after_a_release(fleet, target)
+    wait_until(lambda: "waiting for its disk" in host.agent.err(), 30)
+    mount()
+    wait_until(lambda: "app: applied" in host.agent.err(), 30)
+    assert (disk / "app/data").read_text() == "2"
