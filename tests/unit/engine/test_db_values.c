@@ -1,9 +1,11 @@
 /* Rows of values.db with seals, and its log, in real files. */
 #include "engine/journal/db.h"
 
+#include "io/os/files.h"
 #include "owners.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static struct config config;
@@ -181,4 +183,100 @@ TEST_WITH(the_rest_of_a_longer_pass_is_erased, setup, teardown)
 	scrub("second", "first", true);
 	commit("a", "third", false);
 	scrub("third", "second", false);
+}
+
+/* --- copies --- */
+
+static const char *path_of(const char *suffix)
+{
+	static char path[CONFIG_TEXT_MAX + 32];
+
+	(void)snprintf(path, sizeof path, "%s/values.db%s",
+		       config.peer.state_dir, suffix);
+	return path;
+}
+
+static struct buf copy_of(const char *suffix)
+{
+	struct buf b = { 0 };
+
+	assert_int_equal(files_read_path(path_of(suffix), 1 << 20, &b), ERR_OK);
+	return b;
+}
+
+static void put_back(const char *suffix, struct buf b)
+{
+	FILE *file = fopen(path_of(suffix), "wb");
+
+	assert_non_null(file);
+	assert_int_equal(fwrite(b.data, 1, b.len, file), b.len);
+	assert_int_equal(fclose(file), 0);
+	buf_free(&b);
+}
+
+/* Starts on these files, which must be undamaged and have the text. */
+static void start_on(struct buf file, struct buf log, const char *text)
+{
+	db_free(db);
+	db = NULL;
+	put_back("", file);
+	put_back("-wal", log);
+	reopen();
+	assert_non_null(memmem(rows.data, rows.len, text, strlen(text)));
+}
+
+/* Leaves two commits of "second" in the log. */
+static void fill_log(void)
+{
+	commit("a", "first", false);
+	assert_int_equal(db_empty_log(db), ERR_OK);
+	commit("a", "second", false);
+	commit("a", "second", true);
+}
+
+TEST_WITH(a_reused_log_is_not_replayed_over_a_backup, setup, teardown)
+{
+	struct buf backup;
+
+	fill_log();
+	backup = copy_of("");
+	scrub("second", "first", true);
+	start_on(backup, copy_of("-wal"), "first");
+}
+
+TEST_WITH(commits_to_a_reused_log_survive_crashes, setup, teardown)
+{
+	fill_log();
+	scrub("second", "first", true);
+	commit("a", "third", false);
+	start_on(copy_of(""), copy_of("-wal"), "third");
+	fill_log();
+	scrub("second", "first", true);
+	start_on(copy_of(""), copy_of("-wal"), "second");
+	commit("a", "fourth", false);
+	start_on(copy_of(""), copy_of("-wal"), "fourth");
+}
+
+TEST_WITH(a_power_loss_may_undo_the_reset_of_the_log, setup, teardown)
+{
+	struct buf log;
+
+	fill_log();
+	log = copy_of("-wal");
+	scrub("second", "first", true);
+	start_on(copy_of(""), log, "second");
+}
+
+TEST_WITH(a_stop_leaves_an_empty_log_and_a_later_second, setup, teardown)
+{
+	struct stat before, after;
+
+	fill_log();
+	assert_int_equal(stat(path_of(""), &before), 0);
+	db_free(db);
+	db = NULL;
+	assert_int_equal(stat(path_of(""), &after), 0);
+	assert_true(after.st_mtime > before.st_mtime);
+	assert_int_equal(stat(path_of("-wal"), &after), 0);
+	assert_int_equal(after.st_size, 0);
 }

@@ -1,0 +1,68 @@
+"""A state_dir that is copied over another has the data of the last copy."""
+
+import contextlib
+import shutil
+import sqlite3
+
+import pytest
+from journal_host import bulk, numbered
+from value_host import single
+
+pytestmark = pytest.mark.slow
+
+
+def copy(source, target):
+    """Like rsync -a, it deletes nothing, and skips a file with the same size and second."""
+    def signature(path):
+        return path.exists() and (path.stat().st_size, int(path.stat().st_mtime))
+    target.mkdir(0o700, exist_ok=True)
+    for path in source.iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if path.is_dir():
+                copy(path, target / path.name)
+            elif signature(path) != signature(target / path.name):
+                shutil.copy2(path, target)
+
+
+def write(host, text):
+    """Sets all values and the file to the text, and returns the messages that it sends."""
+    lines = numbered(text, 20) + bulk(2, prefix=text)
+    host.send(lines)
+    host.succeeds("upload", "-", "menu", input=text.encode())
+    host.put(dict.fromkeys(numbered("price.", 200), text))
+    return lines
+
+
+def check(host, text, lines):
+    host.up().expect(lines)
+    assert host.values() == dict.fromkeys(numbered("price.", 200), text)
+    assert host.succeeds("download", "menu", "-").stdout == text.encode()
+    assert "damaged" not in host.process.log_text()
+
+
+def test_a_move_in_two_passes_beside_another_reader(net):
+    host = single(net)
+    state, moved = host.journal.parent, host.directory / "moved"
+    lines = write(host, "old")
+    copy(state, moved)
+    with contextlib.closing(sqlite3.connect(host.journal, timeout=0)) as reader:
+        with pytest.raises(sqlite3.OperationalError, match="locked"):
+            reader.execute("SELECT * FROM records")
+        lines += write(host, "new")
+        host.down()
+    copy(state, moved)
+    shutil.rmtree(state)
+    moved.rename(state)
+    check(host, "new", lines)
+
+
+def test_a_backup_is_restored_over_the_files_of_a_crash(net):
+    host = single(net)
+    state, backup = host.journal.parent, host.directory / "backup"
+    lines = write(host, "old")
+    host.down()
+    shutil.copytree(state, backup)
+    write(host.up(), "new")
+    host.process.kill()
+    shutil.copytree(backup, state, dirs_exist_ok=True)
+    check(host, "old", lines)
