@@ -40,6 +40,8 @@ def test_no_name_leaves_the_directory_of_a_download_or_hook(net):
         host.succeeds("download", name, "out")
     assert {path.name for path in host.directory.glob("out/*")} == {names[0], "y", "a b"}
     assert (host.directory / "names").read_text().splitlines() == names
+    host.succeeds("applied", "file~d/a b", "file~d/a >")
+    host.fails(1, r"no key matches file~a \x1b", "applied", "file~a \x1b")
 
 
 @pytest.mark.slow
