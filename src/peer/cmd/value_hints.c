@@ -81,6 +81,29 @@ void hint_literal_value(const struct options *o)
 			      : "--file PATH to read a file");
 }
 
+void hint_not_owned(const struct record *v, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (v[i].deleted || !key_only_looks_owned(v[i].key))
+			continue;
+		complain("peer: warning: " NOT_OWNED_WARNING "\n",
+			 (int)v[i].key.n, v[i].key.at);
+		return;
+	}
+}
+
+void hint_deleted_deployments(const struct record *v, size_t n)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < n; i++)
+		count += key_is_reserved(v[i].key);
+	if (count > 0)
+		complain("peer: warning: deleted %zu key%s of deployments "
+			 "(seedpeer.deploy.>); push their targets again\n",
+			 count, count == 1 ? "" : "s");
+}
+
 /* Copies the start of the input without white space. It reads on only after a
  * lone bracket, with which indented JSON begins. */
 static void read_head(const char *line, char head[EXPORT_HEAD_BYTES])

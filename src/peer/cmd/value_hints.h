@@ -15,6 +15,10 @@ void hint_prefixes(const struct options *o, const char *filter,
 void hint_files(const struct options *o);
 /* Warns if the value of --put is - or @FILE. */
 void hint_literal_value(const struct options *o);
+/* Warns of the first written key that only looks owned. */
+void hint_not_owned(const struct record *v, size_t n);
+/* Warns if some of the deleted keys belong to deployments. */
+void hint_deleted_deployments(const struct record *v, size_t n);
 /* Returns whether stdin is an export of Consul or etcd, and then prints the
  * command that converts it. line: its first line; it may read further. */
 bool hint_foreign_export(const struct options *o, const char *line);

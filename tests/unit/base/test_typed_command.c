@@ -67,3 +67,38 @@ TEST(the_longest_commands_fit)
 	text[COMMAND_MAX] = '\0';
 	assert_int_equal(command_split(text, &c), ERR_TOO_LONG);
 }
+
+TEST(a_variable_that_no_shell_expands_gets_a_warning)
+{
+	static const struct {
+		const char *text;
+		bool warns;
+	} commands[] = {
+		{ "tee /a/$SEEDPEER_VALUE_KEY", true },
+		{ "tee /a/${SEEDPEER_VALUE_KEY}.txt", true },
+		{ "tee \"$HOME/a\"", true },
+		{ "run --host=$HOSTNAME", true },
+		{ "logger \"it's from $SEEDPEER_ORIGIN\"", true },
+		{ "logger -t 'a b' \"$SEEDPEER_ORIGIN\"", true },
+		{ "curl -c jar http://a/$SEEDPEER_TOPIC", true },
+		{ "sh run.sh \"$SEEDPEER_TOPIC\"", true },
+		{ "sh -c 'cat >$1' - a/$SEEDPEER_TOPIC", true },
+		{ "sh -c 'cat >a/$SEEDPEER_TOPIC'", false },
+		{ "sudo bash -ec  \"cat >a/$SEEDPEER_TOPIC\"", false },
+		{ "awk \"{ print $NF }\"", false },
+		{ "echo '$HOME' a\\$HOME \"\\$HOME\"", false },
+		{ "grep \"a$\" 5$ a$1 a${", false },
+		{ "cat # not a/$HOME", false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(commands); i++) {
+		const char *typed = commands[i].text;
+		char *text = exact_copy(typed, strlen(typed) + 1);
+		struct buf out = { 0 };
+
+		if ((typed_command(text, &out) != NULL) != commands[i].warns)
+			fail_msg("%s", typed);
+		buf_free(&out);
+		free(text);
+	}
+}
