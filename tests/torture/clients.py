@@ -19,10 +19,10 @@ echo "$name $number ${#rest}" >>"$1"
 class Client:
     """One process."""
 
-    def __init__(self, world, place, kind, options, **how):
+    def __init__(self, world, place, kind, options, config="client.ini", **how):
         self.world, self.number = world, next(world.client_numbers)
         self.process = Process(
-            [*world.wrap, *world.hosts.prefix(place.number), PEER, "-c", "client.ini",
+            [*world.wrap, *world.hosts.prefix(place.number), PEER, "-c", config,
              "--set", f"control.directory=run{place.number}", "--wait", "86400", *options],
             world.directory, f"{kind}{place.number}.{self.number}", **how)
 

@@ -2,15 +2,18 @@
 """Twenty peers and three seeds, all of whom are made to suffer, and must keep every promise.
 
 usage: tests/torture/torture.py [--minutes 30] [--seed N] [--peers 20] [--rate R] [--slow S]
-                                [--setup daemons|full-stores|members]
+                                [--setup daemons|full-stores|members|consumers] [--round KIND]
 
 daemons   (default) a key, daemons with journals, and clients and resuming hooks on them
           (machines.py); also restarts of all at once (durability.py)
 full-stores  the same, but the stores begin full of 300 old runs, so every message evicts one
 members   no key and no journal; every peer is a pipeline that joins by itself (world.py)
+consumers nine machines with unequal stores and lines (unequal.py), whose readers fall behind
+          (rounds.py) and must get no false gap (gaps.py). It needs network namespaces, plays
+          each kind of round at least once, and ignores --peers and --rate
 
-Peers publish all the time, while they are killed, stopped, asked to leave and started
-again, cut off from one another, lied to and flooded, and the seeds as well (plan.py).
+In the other setups, peers publish all the time, while they are killed, stopped, asked to leave
+and started again, cut off from one another, lied to and flooded, and the seeds too (plan.py).
 Two fifths of the peers are never ended singly. Every five minutes, and at the end, it is quiet,
 and then everything must be there once, in one network, with nothing left over (judge.py).
 
@@ -20,6 +23,7 @@ programs. exit status: 0 all was well, 1 something was not, 2 wrong usage, 130 i
 """
 
 import argparse
+import contextlib
 import os
 import random
 import shutil
@@ -48,13 +52,16 @@ from durability import DurabilityJudge, Restarts  # noqa: E402
 from faults import Faults  # noqa: E402
 from judge import Judge  # noqa: E402
 from machines import FullMachines, Machines  # noqa: E402
+from rounds import ROUNDS, Rounds, Stuck  # noqa: E402
+from unequal import STORES, UnequalMachines  # noqa: E402
 from world import World  # noqa: E402
 
 ROUND = 300     # seconds between two quiet times
 INTERVAL = 1.4  # from step to step
 SETUPS = {"daemons": (Machines, DurabilityJudge, Restarts, plan.DAEMON_WEIGHTS),
           "full-stores": (FullMachines, DurabilityJudge, Restarts, plan.DAEMON_WEIGHTS),
-          "members": (World, Judge, Faults, plan.WEIGHTS)}
+          "members": (World, Judge, Faults, plan.WEIGHTS),
+          "consumers": (UnequalMachines, None, None, ROUNDS)}
 
 
 class Loopback:
@@ -100,7 +107,15 @@ def options():
     p.add_argument("--rate", type=float, default=20, help="lines a second, of all together")
     p.add_argument("--slow", type=float, default=1, help="stretches all times but the total")
     p.add_argument("--setup", choices=SETUPS, default="daemons")
+    p.add_argument("--round", choices=ROUNDS, action="append", default=[],
+                   help="with --setup consumers: only rounds of this kind; may be repeated")
     o = p.parse_args()
+    if o.setup == "consumers":
+        o.peers = len(STORES)
+        if why_not := netns.why_not():
+            p.error(f"--setup consumers: {why_not}")
+    elif o.round:
+        p.error("--round needs --setup consumers")
     o.world, o.judge, o.faults, o.weights = SETUPS[o.setup]
     if not 5 <= o.peers <= 200 or o.minutes <= 0 or o.slow < 1:
         p.error("5 to 200 peers, a positive time, and at least --slow 1")
@@ -140,7 +155,7 @@ def hurt(world, faults, steps):
 
 
 def run(world, o, beat):
-    """All rounds, up to the first problem; then SIGTERM to all at once."""
+    """All rounds, up to the first problem."""
     judge, faults = o.judge(world), o.faults(world, beat)
     for s in world.seeds:
         world.start_seed(s)
@@ -164,9 +179,12 @@ def run(world, o, beat):
         say(f"{i + 1} of {rounds} rounds: {world.counts['delivered']} deliveries, all well")
     if not world.problems:
         judge.finish()
+
+
+def stop_all(world):
     for daemon in world.everybody():
         world.terminate(daemon)
-    while any(p.daemon.running() for p in world.places + world.seeds):
+    while any(p.daemon and p.daemon.running() for p in world.places + world.seeds):
         world.check()
         time.sleep(0.05)
 
@@ -187,7 +205,7 @@ def table(world, o, seconds):
              f"{c['exit 1, unsent lines told']} exit 1 with unsent lines told"),
             ("  until their log said stop", f"p50 {stops[len(stops) // 2]:.2f} s, "
              f"p99 {stops[int(len(stops) * 0.99)]:.2f} s, longest {stops[-1]:.2f} s"),
-            ("messages published", f"{len(world.ids)} heard of"),
+            ("messages published", f"{world.published()} heard of"),
             *((what, c[what]) for what in
               (*world.COUNTS, "delivered", "lost", "delivered twice", "sanitizer reports"))]
     say("\n".join(f"{name:30} {value}" for name, value in rows))
@@ -204,7 +222,12 @@ def torture(o, directory):
     beat = 2.0 * o.slow
     world, begin = o.world(where, directory, o, settings(beat, not why_not)), time.monotonic()
     try:
-        run(world, o, beat)
+        if o.setup == "consumers":
+            with contextlib.suppress(Stuck):
+                Rounds(world, o.seed).run(o.round or ROUNDS, o.minutes * 60)
+        else:
+            run(world, o, beat)
+        stop_all(world)
     finally:
         world.close()
         where.close()
@@ -228,7 +251,8 @@ def main():
         say("\n".join(["", *problems[:20]]))
         say(f"\nFAILED: {len(problems)} problems; logs are in {directory}. The same plan again:\n"
             f"  SEEDPEER_BIN={net.BIN} tests/torture/torture.py --seed {o.seed} --setup {o.setup} "
-            f"--minutes {o.minutes:g} --peers {o.peers} --rate {o.rate:g} --slow {o.slow:g}")
+            f"--minutes {o.minutes:g} --peers {o.peers} --rate {o.rate:g} --slow {o.slow:g}"
+            + "".join(f" --round {kind}" for kind in o.round))
         return 1
     shutil.rmtree(directory)
     say("torture: all well")

@@ -131,6 +131,9 @@ class World:
         with self.mu:
             self.problems.append(what)
 
+    def published(self):
+        return len(self.ids)
+
     # --- starting
 
     def _start(self, place, kind, argv, log, **how):

@@ -301,6 +301,11 @@ class Hosts:
             run([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "tbf", "rate", rate,
                  "burst", "3000", "limit", str(queue)])
 
+    def free_line(self, i):
+        """Ends limit_line."""
+        for prefix, device in ([], f"wire{i}"), (self.prefix(i), "wire"):
+            run([*prefix, "tc", "qdisc", "delete", "dev", device, "root"])
+
     def delay_line(self, i, ms, loss_percent):
         """Delays and loses packets between host i and the others, in each direction."""
         self._start_relay(ms, 0)
