@@ -106,3 +106,15 @@ void query_queue_leave(size_t entry, bool answered, int64_t entered_ms)
 	wake_first(q);
 	mutex_unlock(&turns_mu);
 }
+
+unsigned query_queue_count(void)
+{
+	unsigned count;
+
+	mutex_lock(&turns_mu);
+	count = all_waiting;
+	for (size_t i = 0; i < CONFIG_QUERIES_MAX; i++)
+		count += queues[i].taken;
+	mutex_unlock(&turns_mu);
+	return count;
+}

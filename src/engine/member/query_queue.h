@@ -9,5 +9,7 @@
 /* Takes a place, and blocks while core/query_wait.h allows it. False: busy. */
 bool MUST_CHECK query_queue_enter(size_t entry, struct socket_limits limits);
 void query_queue_leave(size_t entry, bool answered, int64_t entered_ms);
+/* Returns the number of queries that hold a place or wait for one. */
+unsigned query_queue_count(void);
 
 #endif

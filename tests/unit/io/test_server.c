@@ -24,7 +24,7 @@ static uint64_t rejected(struct fixture *f, enum reject_reason reason)
 }
 
 /* Sends back what comes, until the end. 'i' and 'b' say how the connection
- * wants to stand from now on. */
+ * wants to stand from now on, and 's' asks for a seat. */
 static void echo(void *arg, struct conn *c)
 {
 	struct fixture *f = arg;
@@ -34,6 +34,8 @@ static void echo(void *arg, struct conn *c)
 	atomic_fetch_add(&f->serving, 1);
 	while (sock_recv(c->fd, bytes, sizeof bytes, &got, INT64_MAX) ==
 	       ERR_OK) {
+		if (bytes[0] == 's')
+			server_seat(c);
 		if ((bytes[0] == 'i' && !server_stand(c, CONN_IDLE)) ||
 		    (bytes[0] == 'b' && !server_stand(c, CONN_BUSY)))
 			break;
@@ -50,6 +52,7 @@ static void open_at(struct fixture *f, const struct addr *where,
 					   .listen = *where,
 					   .connections_max = connections_max,
 					   .per_source_max = per_source_max,
+					   .seats_max = 1,
 					   .serve = echo,
 					   .ctx = f,
 					   .rejects = &f->rejects } };
@@ -75,6 +78,8 @@ static void hang_up(struct fixture *f, int fd)
 static void end(struct fixture *f)
 {
 	server_stop(f->server);
+	EVENTUALLY(server_stats(f->server).connections == 0);
+	assert_int_equal(server_stats(f->server).places, 0);
 	server_join(f->server);
 	assert_int_equal(atomic_load(&f->serving), 0);
 	while (f->caller_count > 0)
@@ -254,6 +259,23 @@ TEST(serves_connections_we_made_also_when_it_listens_no_more)
 }
 
 /* --- who makes way ------------------------------------------------------- */
+
+TEST(a_seat_is_free_again_when_its_caller_has_left)
+{
+	struct fixture f;
+
+	open_server(&f, 1);
+	for (int round = 0; round < 3; round++) {
+		int seated = dial_as(&f, 's'), other = dial_as(&f, 'b');
+
+		assert_echo(seated); /* in the slot, it would be evicted */
+		assert_int_equal(server_stats(f.server).places, 2);
+		hang_up(&f, seated);
+		hang_up(&f, other);
+		EVENTUALLY(server_stats(f.server).connections == 0);
+	}
+	end(&f);
+}
 
 TEST(when_all_places_are_in_use_it_refuses)
 {

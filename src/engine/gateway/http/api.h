@@ -14,6 +14,8 @@ enum err MUST_CHECK api_open(struct api **out, struct member *me,
 			     struct buf *why);
 enum err MUST_CHECK api_check(const struct config_http *c, struct buf *why);
 const struct http_api *api_handlers(struct api *api);
+/* Returns the number of open requests and streams. Any thread. */
+size_t api_count(const struct api *api);
 /* Ends its workers, once the server is closed and the member has left. */
 void api_join(struct api *api);
 void api_free(struct api *api);
