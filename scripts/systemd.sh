@@ -17,6 +17,7 @@
 #   commands     run and check behind routers, across reboots, restarts and new keys
 #   repairs      without a login: upgrades that are cut, a hung reload, apt, a stopped seed
 #   programs     the examples till and office as services, across restarts and an outage
+#   workers      receive --exec handles 1,000 messages across 20 stops and kills
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
@@ -47,6 +48,7 @@ umask 022
 . tests/soak/containers/repairs.sh
 . tests/soak/containers/restrictive.sh
 . tests/soak/containers/shops.sh
+. tests/soak/containers/workers.sh
 
 # section PAGE HEADING: its text, up to the next heading.
 section() {
@@ -798,7 +800,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|owners|restrictive|boards|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|owners|restrictive|boards|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

@@ -1,0 +1,24 @@
+#include "peer/stdio/worker.h"
+
+#include "test.h"
+
+#define EXITED(status) ((status) << 8)
+
+TEST(only_status_0_without_a_stop_is_a_success)
+{
+	static const struct {
+		struct spawn_end end;
+		const char *why;
+	} rows[] = {
+		{ { .status = EXITED(1) }, "ended with status 1" },
+		{ { .status = EXITED(143) }, "ended with status 143" },
+		{ { .status = 9 }, "was killed by signal 9" },
+		{ { .stopped = true }, "was terminated by the stop" },
+	};
+	char text[WORKER_TEXT_MAX];
+
+	assert_null(worker_failure(&(struct spawn_end){ 0 }, text));
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_string_equal(worker_failure(&rows[i].end, text),
+				    rows[i].why);
+}
