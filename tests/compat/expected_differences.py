@@ -272,7 +272,15 @@ for version in "0.8.0", "0.9.0", "0.10.0":
         for state in ("relayed", "frozen", "off")
     }
 
-EXPECTED["0.11.0"] = {}
+NEW_OPTION = "it looks for the new option --exec in the old manual"
+EXPECTED["0.11.0"] = {
+    "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        NEW_OPTION,
+}
+for version in "0.8.0", "0.9.0", "0.10.0", "0.11.0":
+    EXPECTED[version][
+        "test_command_line.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example"
+    ] = NEW_OPTION
 for version in "0.10.0", "0.11.0":
     EXPECTED[version]["test_versions.py::test_the_library_has_the_number_of_this_version"] = (
         "it expects the version number of its own release")
