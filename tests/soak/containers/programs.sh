@@ -26,8 +26,10 @@ set_up_machines() {
 
 # follow_the_page: the first sale must print what the page shows.
 follow_the_page() {
+	local owner
+	owner=$(on office "$(documented owners 'Making an owner' 1)")
 	on office "$(services 1)"
-	on shop17 "$(services 2)"
+	on shop17 "$(services 2 | sed "s/^OFFICE=.*/OFFICE=$owner/")"
 	on shop17 "$(services 3)" | tee "$WORK/said"
 	diff <(section library 'Running them as services' | sed -n 's/^    \([^# ]\)/\1/p') \
 		<(grep -E '^(sold|sale) ' "$WORK/said")
@@ -82,7 +84,7 @@ restart_daemons() {
 
 restart_programs() {
 	on office 'systemctl stop office'
-	sell 'price list: .*no-handler'
+	sell 'no delivery: no-handler'
 	on office 'systemctl start office'
 	back_to_normal 'the restart of the office'
 	on office 'systemctl kill --signal KILL office'
@@ -126,10 +128,34 @@ lose_the_uplink() {
 	back_to_normal 'the return of the uplink'
 }
 
+# change_prices: the till follows office.py, and only without its drop-in the ordinary key.
+change_prices() {
+	on office 'sed -i.old s/250/260/ /opt/office/office.py; systemctl restart office'
+	eventually sell '^sold tea for 260'
+	on office 'systemctl stop office; mv /opt/office/office.py{.old,}'
+	on alpha 'seedpeer-peer put price.tea 1 --confirm --all'
+	sell '^sold tea for 260'
+	on shop17 'mv /etc/systemd/system/till.service.d .; systemctl daemon-reload; systemctl restart till'
+	eventually sell '^sold tea for 1 cents'
+	on shop17 'mv till.service.d /etc/systemd/system; systemctl daemon-reload; systemctl restart till'
+	eventually sell '^sold tea for 260'
+	on office 'systemctl start office'
+	eventually sell '^sold tea for 250'
+	back_to_normal 'the change of prices'
+}
+
+back_up_the_office() {
+	on office "$(maintain 'Backup and restore' 1)"
+	on office 'tar -xOf seedpeer.tar.gz var/lib/seedpeer/peer-any/owner.key | cmp office.key'
+	back_to_normal 'the backup'
+}
+
 programs() {
 	set_up_machines
 	follow_the_page
 	back_to_normal 'the setup'
+	change_prices
+	back_up_the_office
 	read_the_databases
 	restart_daemons
 	restart_programs

@@ -15,9 +15,10 @@ OFFICE = {f"queries.{name}": f"unix:/proc/self/cwd/{name}.sock" for name in ("pr
 EXAMPLES = ROOT / "docs/examples"
 
 
-def start(host, name, *arguments, folder=EXAMPLES, **how):
+def start(host, name, *arguments, folder=EXAMPLES, owner=None, **how):
+    env = {} if owner is None else {"OFFICE": owner}
     return host.start([sys.executable, str(folder / f"{name}.py"), *arguments], name,
-                      stdin=PIPE, env={"PYTHONPATH": str(BIN / "lib")}, **how)
+                      stdin=PIPE, env={"PYTHONPATH": str(BIN / "lib"), **env}, **how)
 
 
 def start_changed(host, name, change, arguments=""):
@@ -90,20 +91,20 @@ class Shop:
         wait_until(lambda: self.host.run("--get", "price.cake").stdout == b"400")
         self.start_till(folder=till_folder)
 
-    def start_office(self, change=None, folder=EXAMPLES):
+    def start_office(self, change=None, **how):
         """Replaces one that is running."""
         if self.office and self.office.running():
             self.office.kill()
         self.office = (start_changed(self.head, "office", change) if change else
-                       start(self.head, "office", ".", folder=folder, expect=None))
+                       start(self.head, "office", ".", expect=None, **how))
         self.wait_for_the_office()
 
     def wait_for_the_office(self):
         ask = "query", "price", "tea", "--machine=office"
         wait_until(lambda: b"ok  250" in self.host.run(*ask).stdout, 30, "the office answers")
 
-    def start_till(self, directory=".", folder=EXAMPLES):
-        self.till = start(self.host, "till", "shop-1", directory, folder=folder, expect=None)
+    def start_till(self, directory=".", **how):
+        self.till = start(self.host, "till", "shop-1", directory, expect=None, **how)
         return self.till
 
     def sell(self, item="tea"):

@@ -56,10 +56,16 @@ def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
     commands = next(text for text in PAGE.split("\n\n") if f"enable --now {name}" in text)
     settings = " ".join(f"'{line}'" for line in re.findall("^#   (.*)", unit, re.M))
     first = re.findall("'.*?'", settings)[1]
+    variable = re.search(r"^#(Environment=\w+)=", unit, re.M)[1]
+    drop_ins = f"/etc/systemd/system/{name}.service.d"
+    assert not re.search("^Environment", unit, re.M)
     assert commands.split("\n    # ")[1:] == [
         f"useradd --system {re.search('^User=(.*)', unit, re.M)[1]}",
         re.search("^# (install .*)", unit, re.M)[1],
         f"cp /usr/share/seedpeer/shop/{name}.service /etc/systemd/system",
+        re.search("# (OFFICE=.+)", commands)[1],
+        f"mkdir -p {drop_ins}",
+        rf"""printf '%s\n' '[Service]' "{variable}=$OFFICE" >{drop_ins}/owner.conf""",
         f"grep -qx {first} /etc/seedpeer/config.ini || "
         rf"printf '%s\n' {settings} >>/etc/seedpeer/config.ini",
         "systemctl reload seedpeer-peer@any",

@@ -84,3 +84,23 @@ def test_retries_back_off_with_jitter(line):
     for attempt, pause in enumerate(dead.pauses):
         assert 0.5 <= pause / min(2 ** attempt, 60) <= 1
     assert len(set(dead.pauses)) == 20
+
+
+@pytest.mark.parametrize("results, outcome", [
+    ("ok no-handler", "answer 0"),
+    ("no-handler skipped ok", "answer 2"),
+    ("no-handler failed", "failed"),
+    ("no-handler no-handler", "the summary"),
+    ("no-handler", "no-handler"),
+    ("ok ok", "cannot tell"),
+    ("ok timeout", "cannot tell"),
+    ("unreachable ok", "cannot tell")])
+def test_an_answer_counts_if_no_namesake_can_have_a_program(seedpeer, results, outcome):
+    members = [SimpleNamespace(result=result, address="", data=f"answer {i}", truncated=False)
+               for i, result in enumerate(results.split())]
+    peer = SimpleNamespace(query=lambda *_, **__: seedpeer.Results(False, "the summary", members))
+    try:
+        said = runpy.run_path(chain.EXAMPLES / "till.py")["ask"](peer, "sales", "", 1)
+    except ConnectionError as error:
+        said = str(error)
+    assert said.startswith(outcome)
