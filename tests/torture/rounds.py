@@ -154,6 +154,11 @@ class Rounds:
         """The shops miss more than any store holds, which they must report."""
         self.stop(self.world.shops)
         self.publish(75, sizes=(16000,))
+        # A true gap releases all that an ordered reader has held back. While it prints that, it
+        # takes nothing from its daemon, which counts as a pause there.
+        for reader in self.world.readers:
+            if reader.account.ordered and reader.place in self.world.shops:
+                reader.paused = True
         self.start(self.world.shops)
 
     # --- verdicts
