@@ -213,3 +213,14 @@ def test_empty_folders_below_the_mount_point_do_not_end_the_wait(net, same_id):
     mount()
     wait_until(lambda: "app: applied" in host.agent.err(), 30)
     assert (disk / "app/data").read_text() == "2"
+
+
+def test_files_in_a_restored_folder_cause_no_wait(net):
+    fleet = Solo(net)
+    parent = folder(fleet.root / "in")
+    target = fleet.target("app", path=parent / "app")
+    fleet.applies(target, folder(fleet.work / "one", data="1"))
+    shutil.copytree(parent.rename(fleet.work / "old"), parent)
+    boot_after_a_release(fleet, target)
+    wait_until(lambda: "app: applied" in fleet.first.agent.err(), 30)
+    assert "waiting for its disk" not in fleet.first.agent.err()

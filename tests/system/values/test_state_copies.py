@@ -66,3 +66,13 @@ def test_a_backup_is_restored_over_the_files_of_a_crash(net):
     host.process.kill()
     shutil.copytree(backup, state, dirs_exist_ok=True)
     check(host, "old", lines)
+
+
+def test_a_stop_gives_the_block_file_a_later_second(net):
+    """Blocks are reused, so the file can change without growing."""
+    host = single(net)
+    blocks = host.journal.with_name("messages.db-blocks")
+    host.send(bulk(2))
+    before = int(blocks.stat().st_mtime)
+    host.down()
+    assert int(blocks.stat().st_mtime) > before
