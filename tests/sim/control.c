@@ -6,6 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+static struct range_list *ranges_of(struct msg_have *m)
+{
+	if (m->lacks.n > 0)
+		return &m->lacks;
+	return m->awaits.n > 0 ? &m->awaits : &m->ranges;
+}
+
 /* The lists of a message, as (place of the pointer, bytes). */
 static size_t list_of(struct message *m, const void ***list)
 {
@@ -25,8 +32,8 @@ static size_t list_of(struct message *m, const void ***list)
 			*list = (const void **)&m->have.ages.v;
 			return m->have.ages.n * sizeof(struct run_ages);
 		}
-		*list = (const void **)&m->have.ranges.v;
-		return m->have.ranges.n * sizeof(struct range);
+		*list = (const void **)&ranges_of(&m->have)->v;
+		return ranges_of(&m->have)->n * sizeof(struct range);
 	case MSG_GET_DATA:
 		*list = (const void **)&m->get_data.ranges.v;
 		return m->get_data.ranges.n * sizeof(struct range);

@@ -25,6 +25,14 @@ uint64_t timeline_before(const struct timeline *t, int64_t ms)
 	return i > 0 ? t->v[i - 1].seq : 0;
 }
 
+struct stamp timeline_at(const struct timeline *t, uint64_t seq)
+{
+	for (size_t i = 0; i < t->n; i++)
+		if (t->v[i].seq >= seq)
+			return t->v[i];
+	return (struct stamp){ seq, INT64_MAX };
+}
+
 /* Drops the stamp whose loss costs the least precision: the one whose two
  * adjacent stamps are closest in time, relative to their age. */
 static void thin(struct timeline *t)

@@ -24,5 +24,7 @@ void timeline_add(struct timeline *t, struct stamp m);
 struct stamp timeline_head(const struct timeline *t);
 /* Returns the highest seq known to be published before that time, or 0. */
 uint64_t timeline_before(const struct timeline *t, int64_t ms);
+/* Returns the first stamp that covers the seq, or one at INT64_MAX. */
+struct stamp timeline_at(const struct timeline *t, uint64_t seq);
 
 #endif

@@ -58,6 +58,10 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 				 m->have.ages.n);
 		if (m->have.round != 0)
 			snprintf(out, DETAIL_MAX, "sums of runs");
+		if (m->have.lacks.n > 0)
+			put_ranges(out, &m->have.lacks, " lacks", "");
+		if (m->have.awaits.n > 0)
+			put_ranges(out, &m->have.awaits, " awaits", "");
 		break;
 	case MSG_GET_DATA:
 		if (m->get_data.has_id)

@@ -496,6 +496,21 @@ TEST(a_neighbor_that_fetches_from_far_back_is_waited_for)
 	fixture_free(f);
 }
 
+TEST(other_traffic_does_not_keep_the_lag_of_an_idle_run_alive)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, LEAD_BYTES);
+	ask(f, 1, 10);
+	progress(f, 9000, 1000);
+	ask(f, 11, 20);
+	progress(f, 9000, 1000);
+	assert_int_equal(f->node->g.links[SLOW].trail.n, 1);
+	progress(f, 1000, 1000);
+	assert_int_equal(f->node->g.links[SLOW].trail.n, 0);
+	fixture_free(f);
+}
+
 TEST(a_slow_neighbor_with_another_parent_is_waited_for)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
