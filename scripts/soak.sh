@@ -253,6 +253,7 @@ torture() {
 	asan_build
 	stage 'torture, daemons (asan)' tortured asan daemons
 	stage 'torture, members (asan)' tortured asan members
+	stage 'torture, consumers (asan)' tortured asan consumers
 	tsan_build
 	stage 'torture, daemons (tsan)' tortured tsan daemons
 	stage 'torture, members (tsan)' tortured tsan members

@@ -341,6 +341,7 @@ void peers_step(struct sim *s, uint32_t peer, const struct event *ev,
 	struct peer *p = &s->peers.v[peer];
 	struct follow_up f = { 0 };
 
+	gaps_before_step(s, peer, ev);
 	node_step(p->node, sim_now(s), ev, &s->effects);
 	s->steps++;
 	for (size_t i = 0; i < s->effects.n; i++)

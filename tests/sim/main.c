@@ -11,6 +11,7 @@
 #define JOIN_MAX_MS 60000 /* from the last start to one component */
 #define QUIET_MS 5000     /* nobody was sent or told anything new */
 #define SETTLE_MAX_MS 300000
+#define SHOPS_MAX_MS 3600000
 #define WANDER_MS 60000
 #define PROBE_MAX_MS 60000
 
@@ -106,7 +107,7 @@ static bool is_well(struct sim *s, int64_t for_ms)
 	bool quiet = sim_now(s) - s->traffic.busy_ms >= QUIET_MS;
 	bool settled = (quiet && check_idle(s)) ||
 		       (!check_all_fits(s) && for_ms > WANDER_MS &&
-			!check_announcing(s));
+			!has_shops(s) && !check_announcing(s));
 	struct account a;
 
 	if (!settled || graph_components(s) > 1 || !all_linked(s))
@@ -186,6 +187,9 @@ static void complain(struct sim *s, const struct account *a)
 	else if (s->traffic.hasty > 0 && !may_arrive_late(s))
 		check_failed(s, "R22", "peer %u gave up message %u too early",
 			     s->traffic.hasty_peer, s->traffic.hasty_number);
+	else if (has_shops(s) && check_all_fits(s) &&
+		 s->traffic.reported_lost > 0)
+		check_failed(s, "R22", "a shop has a gap without an eviction");
 	else if (a->dropped > 0 && check_all_leave(s))
 		check_failed(s, "R15",
 			     "%llu messages are gone with peers that left when "
@@ -226,8 +230,8 @@ int main(int argc, char **argv)
 		fill_stores(s);
 	warm(s);
 	stream(s);
-	settle(s, SETTLE_MAX_MS);
-	if (s->options.slow && s->check.violations == 0) {
+	settle(s, has_shops(s) ? SHOPS_MAX_MS : SETTLE_MAX_MS);
+	if (s->options.slow && !has_shops(s) && s->check.violations == 0) {
 		if (slow_forbids_waiting(s))
 			s->slow.usual_ms = usual_ms(s, argc, argv);
 		slow_check(s);

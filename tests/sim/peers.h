@@ -45,6 +45,9 @@ struct peer {
 	uint32_t *told; /* I7: peers that seeds named while it joined */
 	size_t told_n, told_cap;
 	struct consumer *consumer; /* or NULL */
+	/* For gaps.c: when each message became wanted, when the current audit
+	 * asked the neighbors, and when the output last stood still. */
+	int64_t *wanted_ms, audit_ms, choked_ms;
 	struct start start;
 	struct away away;
 	int64_t tick_ms;   /* of the ITEM_TICK that counts; NEVER_MS: none */
@@ -104,6 +107,11 @@ struct identity peers_identity(const struct peer *p);
 uint64_t peers_time(const struct sim *s, const struct peer *p);
 /* The peer that was that run, or NOBODY. */
 uint32_t peers_of_run(const struct sim *s, const struct identity *id);
+/* Returns the peer at the other end of that link, or NOBODY. */
+uint32_t peers_neighbor(const struct sim *s, uint32_t peer, uint8_t slot);
+/* Spreads a share evenly over the numbers of peers or places. */
+bool peers_in_share(double share, uint32_t number);
+const struct config *peers_config(const struct sim *s, uint32_t place);
 
 /* A new process at a place that is a new one, or one whose last peer ended. */
 void peers_start(struct sim *s, uint32_t place);

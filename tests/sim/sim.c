@@ -127,6 +127,9 @@ struct sim *sim_new(int argc, char **argv)
 	faults_init(s);
 	net_init(s);
 	traffic_init(s);
+	s->config.gossip.keeps_all |= has_shops(s); /* all are daemons */
+	s->small_config = s->config;
+	s->small_config.gossip.store_bytes /= SIM_SMALL_PARTS;
 	peers_init(s, faults_most_peers(s));
 	visitors_init(s);
 	values_init(s);

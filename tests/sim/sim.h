@@ -10,6 +10,7 @@
 #include "sim/check.h"
 #include "sim/consumer.h"
 #include "sim/faults.h"
+#include "sim/gaps.h"
 #include "sim/lines.h"
 #include "sim/machines.h"
 #include "sim/net.h"
@@ -18,6 +19,7 @@
 #include "sim/peers.h"
 #include "sim/queue.h"
 #include "sim/seedside.h"
+#include "sim/shops.h"
 #include "sim/slow.h"
 #include "sim/traffic.h"
 #include "sim/values.h"
@@ -30,6 +32,7 @@
 struct sim {
 	struct options options;
 	struct config config;
+	struct config small_config; /* for --small-stores */
 	struct queue queue;
 	struct net net;
 	struct peers peers;

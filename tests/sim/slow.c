@@ -22,6 +22,8 @@ uint64_t slow_rate(const struct sim *s, uint32_t peer)
 		    o->slow_mbits > 0 &&
 		    (s->traffic.left > 0 || sim_now(s) < s->faults.end_ms);
 
+	if (has_shops(s))
+		slow = is_shop(s, peer);
 	return (uint64_t)((slow ? o->slow_mbits : o->line_mbits) *
 			  BYTES_PER_MS) +
 	       1;
@@ -29,24 +31,13 @@ uint64_t slow_rate(const struct sim *s, uint32_t peer)
 
 /* --- which machine ----------------------------------------------------- */
 
-static uint32_t neighbor_at(const struct sim *s, uint32_t peer, uint8_t slot)
-{
-	const struct peer *p = &s->peers.v[peer];
-
-	if ((p->links & link_bit(slot)) == 0)
-		return NOBODY;
-	return s->net.v[p->conn[slot]]
-		.side[!net_side(s, p->conn[slot], peer, slot)]
-		.peer;
-}
-
 /* Returns the peer's parent in the first publisher's tree, or NOBODY. */
 static uint32_t parent_of(const struct sim *s, uint32_t peer)
 {
 	struct identity run =
 		peers_identity(&s->peers.v[s->traffic.publishers[0]]);
 
-	return neighbor_at(s, peer, check_parent(s, peer, &run));
+	return peers_neighbor(s, peer, check_parent(s, peer, &run));
 }
 
 static uint32_t count_children(const struct sim *s, uint32_t peer)
@@ -70,7 +61,7 @@ static uint32_t suitability(const struct sim *s, uint32_t peer)
 		if (s->traffic.publishers[i] == peer)
 			return 0;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		linked |= neighbor_at(s, peer, i) == publisher;
+		linked |= peers_neighbor(s, peer, i) == publisher;
 	if (s->options.slow_place == SLOW_NEIGHBOR)
 		return score + 2u * (parent_of(s, peer) == publisher);
 	if (s->options.slow_place == SLOW_FAR)
@@ -109,6 +100,8 @@ void slow_begin(struct sim *s)
 		s->faults.end_ms = sim_now(s) + FROZEN_MS;
 		peers_pause(s, w->peer, s->faults.end_ms);
 	}
+	if (has_shops(s))
+		shops_begin(s);
 	lines_begin(s);
 	plan_tick(s);
 }
@@ -120,9 +113,10 @@ static void publish(struct sim *s, uint32_t role)
 	struct sender *p = &s->slow.senders[role];
 	double now_ms = (double)sim_now(s);
 
-	while (t->left > 0 && !flow_waits(s, &p->waiter) &&
+	while (t->left > s->options.alarms && !flow_waits(s, &p->waiter) &&
 	       p->next_ms < now_ms + 1) {
-		uint32_t count = traffic_batch_size(s, t->left);
+		uint32_t count =
+			traffic_batch_size(s, t->left - s->options.alarms);
 
 		t->left -= count;
 		s->faults.end_ms = MAX(s->faults.end_ms, sim_now(s) + LASTS_MS);
@@ -139,6 +133,7 @@ void slow_tick(struct sim *s)
 	lines_tick(s);
 	for (uint32_t i = 0; i < s->traffic.roles; i++)
 		publish(s, i);
+	shops_tick(s);
 	plan_tick(s);
 }
 

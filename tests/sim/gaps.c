@@ -1,0 +1,87 @@
+#include "sim/gaps.h"
+
+#include "core/node_parts.h"
+#include "sim/sim.h"
+
+static bool has_held_since(struct sim *s, uint32_t peer, uint32_t number,
+			   int64_t ms)
+{
+	const struct published *m = &s->traffic.v[number];
+	const struct origin *r;
+
+	if (!check_holds(s, peer, number))
+		return false;
+	r = origins_find(&s->peers.v[peer].node->g.origins, &m->batch->run);
+	return store_find(r, m->seq)->came.at_ms < ms;
+}
+
+/* A want does not count if its announcers have evicted the message since. */
+static bool has_fetched_since(struct sim *s, uint32_t peer, uint32_t number,
+			      int64_t ms)
+{
+	const struct published *m = &s->traffic.v[number];
+	const struct peer *p = &s->peers.v[peer];
+	const struct want *t = wants_overlapping(
+		&p->node->g.wants, &m->batch->run, m->seq, m->seq);
+
+	if (t == NULL || p->wanted_ms == NULL || p->wanted_ms[number] >= ms ||
+	    p->choked_ms >= ms || p->node->g.choked)
+		return false;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if ((t->announced & ~t->denied & link_bit(i)) != 0 &&
+		    check_holds(s, peers_neighbor(s, peer, i), number))
+			return true;
+	return false;
+}
+
+static void note_wanted(struct sim *s, struct peer *p, const struct range *r)
+{
+	for (struct span v = { 0, r->first - 1 };
+	     wants_gap(&p->node->g.wants, &r->run, v.last + 1, r->last, &v);)
+		for (uint64_t seq = v.first; seq <= v.last; seq++)
+			p->wanted_ms[traffic_of(s, &r->run, seq)] = sim_now(s);
+}
+
+void gaps_before_step(struct sim *s, uint32_t peer, const struct event *ev)
+{
+	struct peer *p = &s->peers.v[peer];
+
+	if (!s->options.consumers)
+		return;
+	if (p->node->g.audit.awaited == 0)
+		p->audit_ms = sim_now(s);
+	if (p->node->g.choked)
+		p->choked_ms = sim_now(s);
+	if (ev->kind != EV_CONTROL || ev->control->type != MSG_HAVE)
+		return;
+	if (p->wanted_ms == NULL)
+		p->wanted_ms = sim_alloc(s->traffic.max, sizeof *p->wanted_ms);
+	for (size_t i = 0; i < ev->control->have.ranges.n; i++)
+		note_wanted(s, p, &ev->control->have.ranges.v[i]);
+}
+
+/* A verdict cannot cover what has reached a neighbor since the peer asked. */
+void gaps_check(struct sim *s, uint32_t peer, uint32_t number, const char *who)
+{
+	const struct published *m = &s->traffic.v[number];
+	int64_t ms = s->peers.v[peer].audit_ms;
+
+	if (!s->options.consumers || m->batch == NULL || !are_all_runs_named(s))
+		return;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		uint32_t other = peers_neighbor(s, peer, i);
+		const char *what = NULL;
+
+		if (other == NOBODY || s->peers.v[other].node == NULL)
+			continue;
+		if (has_held_since(s, other, number, ms))
+			what = "holds";
+		else if (has_fetched_since(s, other, number, ms))
+			what = "is fetching";
+		if (what != NULL)
+			check_failed(s, "R22",
+				     "%s %u gives up seq %u of peer %u, which "
+				     "its neighbor %u %s",
+				     who, peer, m->seq, m->origin, other, what);
+	}
+}

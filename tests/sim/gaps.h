@@ -1,0 +1,14 @@
+/* Finds false gaps: a message must not be reported as lost in the network while
+ * a neighbor holds it or is fetching it (R22). */
+#ifndef SIM_GAPS_H
+#define SIM_GAPS_H
+
+#include "core/event.h"
+
+struct sim;
+
+void gaps_before_step(struct sim *s, uint32_t peer, const struct event *ev);
+/* Call it when the peer, or its ordered consumer, gives up the message. */
+void gaps_check(struct sim *s, uint32_t peer, uint32_t number, const char *who);
+
+#endif
