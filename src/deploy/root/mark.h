@@ -15,6 +15,7 @@ struct mark_file {
 
 /* Returns the content of a file in the folder, after replacing it unless it is
  * of this boot. It is zeros after a failure, also for an `fd` of -1. */
-struct mark_file mark_renew(int fd, const char *folder, const char *signers);
+struct mark_file mark_renew(int fd, const char *folder,
+			    const char *signers_path, const char *signers);
 
 #endif
