@@ -16,9 +16,9 @@ def shop(net):
         yield Shop(net)
 
 
-def start_namesake(net):
+def start_namesake(net, queries):
     host = machine(net, "staging", peer__name="office")
-    host.configure(chain.OFFICE)
+    host.configure(queries)
     host.up()
     wait_until(lambda: is_listed(net, host.listen), 20)
     host.wait_status(values_complete=1)
@@ -38,7 +38,7 @@ def test_a_namesake_sets_no_owned_price_and_the_office_gets_all_sales(net, shop)
     shop.till.kill()
     shop.start_till(owner=OFFICE.name)
 
-    staging = start_namesake(net)
+    staging = start_namesake(net, chain.OFFICE)
     switch_off(net, shop.head)
     chain.start_changed(staging, "office", "office.PRICES.update(tea='1', gin='1')")
     wait_for_value(shop.host, "price.gin", b"1")
@@ -54,11 +54,36 @@ def test_a_namesake_sets_no_owned_price_and_the_office_gets_all_sales(net, shop)
 
 
 def test_it_delivers_beside_a_namesake_without_a_program(net, shop):
-    start_namesake(net)
+    start_namesake(net, {})
     wait_until(lambda: shop.sell() and "several machines are named" in shop.till.err(), 60)
     chain.add_sales(shop.till_db, [("bun", 1)] * 300)
     shop.sell()
+    assert "using the price list: cannot tell" in shop.till.err()
     shop.wait_delivered()
+
+
+def test_a_namesake_gets_no_sale_while_the_program_of_the_office_is_stopped(net, shop):
+    staging = start_namesake(net, chain.OFFICE)
+    wait_until(lambda: shop.sell() and "several machines are named" in shop.till.err(), 60)
+    shop.till.kill()
+    shop.office.kill()
+    chain.start_changed(staging, "office", "office.PRICES['tea'] = '1'; office.publish = print")
+    wait_until((staging.directory / "price.sock").exists, 60)
+    shop.start_till()
+    assert shop.sell() == "250"
+    wait_until(lambda: "no delivery: cannot tell" in shop.till.err(), 60)
+    assert not chain.sales(staging.directory / "office.db")
+
+
+def test_an_unrelated_variable_gets_only_a_warning(shop):
+    for value in "", "Berlin":
+        shop.start_office(owner=value)
+        shop.till.kill()
+        shop.start_till(owner=value)
+        assert shop.sell() == "250"
+        assert "prices are unprotected" in shop.office.err()
+        assert "prices are unprotected" in shop.till.err()
+    assert shop.head.run("get", "Berlin.price.tea").stdout == b""
 
 
 def test_a_wrong_owner_stops_the_programs_before_they_change_anything(shop):
@@ -67,7 +92,7 @@ def test_a_wrong_owner_stops_the_programs_before_they_change_anything(shop):
         assert program.wait(60) == 1
         return program.err()
     shop.head.run("put", "price.tea", "199", check=True)
-    for owner in "", OFFICE.name.replace("spk1", "spkl"):
+    for owner in OFFICE.name[1:], OFFICE.name.replace("spk1", "spkl"):
         assert "is not an owner's name" in error(owner, "office")
         assert "is not an owner's name" in error(owner, "till", "shop-1")
     assert "has no secret" in error(OFFICE.name, "office")

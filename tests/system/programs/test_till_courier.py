@@ -96,7 +96,8 @@ def test_retries_back_off_with_jitter(line):
     ("ok timeout", "cannot tell"),
     ("unreachable ok", "cannot tell")])
 def test_an_answer_counts_if_no_namesake_can_have_a_program(seedpeer, results, outcome):
-    members = [SimpleNamespace(result=result, address="", data=f"answer {i}", truncated=False)
+    members = [SimpleNamespace(result=result, address="", data=f"answer {i}", truncated=False,
+                               stderr="")
                for i, result in enumerate(results.split())]
     peer = SimpleNamespace(query=lambda *_, **__: seedpeer.Results(False, "the summary", members))
     try:
