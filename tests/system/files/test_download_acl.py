@@ -1,4 +1,4 @@
-"""A download over a file changes nobody's access to it."""
+"""A download over a file keeps its ACL."""
 
 import os
 import struct
@@ -29,18 +29,19 @@ def machine(net):
     return machine
 
 
-def test_a_file_keeps_its_acl_and_only_a_new_one_inherits(machine):
+def test_a_file_keeps_its_acl_and_one_without_inherits(machine):
     folder = machine.directory / "keys"
     folder.mkdir()
     for name in "with", "without":
-        (folder / name).touch(0o640)
+        (folder / name).touch()
+        (folder / name).chmod(0o660)
     acl = set_acl(folder / "with", ACCESS, os.getuid())
     default = set_acl(folder, DEFAULT, os.getuid(), group=4)
     for name in "with", "without", "new":
         assert b"ACL" not in machine.succeeds("download", "key", folder / name).stderr
         assert (folder / name).read_text() == "new"
     assert os.getxattr(folder / "with", ACCESS) == acl
-    assert ACCESS not in os.listxattr(folder / "without")
+    assert os.getxattr(folder / "without", ACCESS) == default
     assert os.getxattr(folder / "new", ACCESS) == default
 
 
