@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define EXPORT_HEAD_BYTES 1024
+#define PUSHED_KEYS "seedpeer.deploy.release.> file~seedpeer.deploy.content.>"
 
 struct search {
 	struct value_client *client;
@@ -97,7 +98,7 @@ void hint_deleted_deployments(const struct record *v, size_t n)
 	size_t count = 0;
 
 	for (size_t i = 0; i < n; i++)
-		count += key_is_reserved(v[i].key);
+		count += key_passes(PUSHED_KEYS, v[i].key);
 	if (count > 0)
 		complain("peer: warning: deleted %zu key%s of deployments "
 			 "(seedpeer.deploy.>); push their targets again\n",

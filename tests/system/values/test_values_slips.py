@@ -25,9 +25,9 @@ def test_a_key_that_only_looks_owned(net):
 
 
 def test_a_pattern_that_deletes_keys_of_deployments(net):
-    host = single(net)
-    host.put(dict.fromkeys(["a", "b", "seedpeer.deploy.release.a.1"], "1"))
+    host, boots = single(net), "seedpeer.deploy.boots.a"
+    host.put(dict.fromkeys([boots, "b", "seedpeer.deploy.release.a.1"], "1"))
     host.succeeds("upload", "-", "seedpeer.deploy.content.a.1", input=b"1")
-    assert b"deployments" not in host.succeeds("delete", "--matching", "a").stderr
+    assert b"deployments" not in host.succeeds("delete", "--matching", boots).stderr
     done = host.succeeds("delete", "--matching", ">", "file~>")
     assert done.stdout == b"3\n" and b"deleted 2 keys of deployments" in done.stderr
