@@ -1,6 +1,7 @@
 """A state_dir that is copied over another has the data of the last copy."""
 
 import contextlib
+import os
 import shutil
 import sqlite3
 
@@ -68,7 +69,7 @@ def test_a_backup_is_restored_over_the_files_of_a_crash(net):
     check(host, "old", lines)
 
 
-def test_a_stop_gives_the_block_file_a_later_second(net):
+def test_a_stop_gives_the_block_file_a_later_second_until_the_next_start(net):
     """Blocks are reused, so the file can change without growing."""
     host = single(net)
     blocks = host.journal.with_name("messages.db-blocks")
@@ -76,3 +77,6 @@ def test_a_stop_gives_the_block_file_a_later_second(net):
     before = int(blocks.stat().st_mtime)
     host.down()
     assert int(blocks.stat().st_mtime) > before
+    os.utime(blocks, (0, before + 3600))
+    host.up()
+    assert blocks.stat().st_mtime < before + 3600

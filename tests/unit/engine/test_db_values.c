@@ -6,7 +6,9 @@
 
 #include <stdio.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
+#include <utime.h>
 
 static struct config config;
 static const struct config *_Atomic current = &config;
@@ -265,6 +267,20 @@ TEST_WITH(a_power_loss_may_undo_the_reset_of_the_log, setup, teardown)
 	log = copy_of("-wal");
 	scrub("second", "first", true);
 	start_on(copy_of(""), log, "second");
+}
+
+TEST_WITH(a_start_takes_back_a_time_in_the_future, setup, teardown)
+{
+	struct utimbuf later = { .modtime = time(NULL) + 3600 };
+	struct stat st;
+
+	fill_log();
+	db_free(db);
+	db = NULL;
+	assert_int_equal(utime(path_of(""), &later), 0);
+	reopen();
+	assert_int_equal(stat(path_of(""), &st), 0);
+	assert_true(st.st_mtime < later.modtime);
 }
 
 TEST_WITH(a_stop_leaves_an_empty_log_and_a_later_second, setup, teardown)
