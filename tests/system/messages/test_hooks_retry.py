@@ -1,5 +1,7 @@
 """[hooks] message_retry_for. tests/unit/engine/test_attempt.c has the lengths of the pauses."""
 
+import signal
+
 import pytest
 from journal_host import single
 from net import wait_until
@@ -88,6 +90,18 @@ def test_a_resuming_daemon_retries_after_its_restart(net, crash):
     wait_until(lambda: host.status()["hooks_failed"])
     (host.directory / "up").touch()
     expect(host, "bad next")
+
+
+def test_a_last_attempt_that_fails_during_the_stop_is_not_given_up(net):
+    host = failing(net, hooks__message_retry_for="100ms", hooks__message=(
+        "sh -c 'mkdir tried || until [ -e up ]; do touch again; sleep 0.02; done; exit 1'"))
+    wait_until((host.directory / "again").exists)
+    host.process.send_signal(signal.SIGTERM)
+    host.process.wait_log("waiting for running hooks")
+    (host.directory / "up").touch()
+    assert host.process.wait() == 0
+    host.set(**HOOKS)
+    expect(host.up(), "bad next")
 
 
 def test_without_resume_a_stop_drops_the_message_and_nothing_overtakes_it(net):
