@@ -51,3 +51,12 @@ TEST(a_reader_stalls_only_while_the_daemon_runs)
 	assert_false(counts_after(&l, TICK_MS));
 	assert_false(counts_after(&l, 60000));
 }
+
+TEST(a_client_may_pause_for_a_second_to_empty_its_queue)
+{
+	struct host h = { .now.end = 1 };
+	struct guest g = { .paused = true, .reading_ms = INT64_MAX };
+
+	guest_feed(&h, &g);
+	assert_int_equal(g.reading_ms, time_ms + 1000);
+}
