@@ -39,6 +39,15 @@ void check_told_list(struct sim *s, uint32_t conn, unsigned side,
 		     const struct message *m);
 /* Does it hold that message in its store? */
 bool check_holds(struct sim *s, uint32_t peer, uint32_t number);
+bool check_held_since(struct sim *s, uint32_t peer, uint32_t number,
+		      int64_t ms);
+/* Returns the links from which the peer wants that message. */
+link_set check_announcers(const struct sim *s, uint32_t peer, uint32_t number);
+/* Advances *v to the next seqs up to `last` that the peer does not want. */
+bool check_next_unwanted(const struct sim *s, uint32_t peer, uint64_t last,
+			 struct range *v);
+/* Returns whether the peer's audit awaits the answers of its neighbors. */
+bool check_inquires(const struct sim *s, uint32_t peer);
 /* Does it take nothing because its output stands still? */
 bool check_choked(const struct sim *s, uint32_t peer);
 /* I7: a seed's list came; the first round is over. */

@@ -1,43 +1,30 @@
 #include "sim/gaps.h"
 
-#include "core/node_parts.h"
 #include "sim/sim.h"
-
-static bool has_held_since(struct sim *s, uint32_t peer, uint32_t number,
-			   int64_t ms)
-{
-	const struct published *m = &s->traffic.v[number];
-	const struct origin *r;
-
-	if (!check_holds(s, peer, number))
-		return false;
-	r = origins_find(&s->peers.v[peer].node->g.origins, &m->batch->run);
-	return store_find(r, m->seq)->came.at_ms < ms;
-}
 
 /* A want does not count if its announcers have evicted the message since. */
 static bool has_fetched_since(struct sim *s, uint32_t peer, uint32_t number,
 			      int64_t ms)
 {
-	const struct published *m = &s->traffic.v[number];
 	const struct peer *p = &s->peers.v[peer];
-	const struct want *t = wants_overlapping(
-		&p->node->g.wants, &m->batch->run, m->seq, m->seq);
+	link_set sources = check_announcers(s, peer, number);
 
-	if (t == NULL || p->wanted_ms == NULL || p->wanted_ms[number] >= ms ||
-	    p->choked_ms >= ms || p->node->g.choked)
+	if (p->wanted_ms == NULL || p->wanted_ms[number] >= ms ||
+	    p->choked_ms >= ms || check_choked(s, peer))
 		return false;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if ((t->announced & ~t->denied & link_bit(i)) != 0 &&
+		if ((sources & link_bit(i)) != 0 &&
 		    check_holds(s, peers_neighbor(s, peer, i), number))
 			return true;
 	return false;
 }
 
-static void note_wanted(struct sim *s, struct peer *p, const struct range *r)
+static void note_wanted(struct sim *s, uint32_t peer, const struct range *r)
 {
-	for (struct span v = { 0, r->first - 1 };
-	     wants_gap(&p->node->g.wants, &r->run, v.last + 1, r->last, &v);)
+	struct peer *p = &s->peers.v[peer];
+
+	for (struct range v = { r->run, 0, r->first - 1 };
+	     check_next_unwanted(s, peer, r->last, &v);)
 		for (uint64_t seq = v.first; seq <= v.last; seq++)
 			p->wanted_ms[traffic_of(s, &r->run, seq)] = sim_now(s);
 }
@@ -48,16 +35,16 @@ void gaps_before_step(struct sim *s, uint32_t peer, const struct event *ev)
 
 	if (!s->options.consumers)
 		return;
-	if (p->node->g.audit.awaited == 0)
+	if (!check_inquires(s, peer))
 		p->audit_ms = sim_now(s);
-	if (p->node->g.choked)
+	if (check_choked(s, peer))
 		p->choked_ms = sim_now(s);
 	if (ev->kind != EV_CONTROL || ev->control->type != MSG_HAVE)
 		return;
 	if (p->wanted_ms == NULL)
 		p->wanted_ms = sim_alloc(s->traffic.max, sizeof *p->wanted_ms);
 	for (size_t i = 0; i < ev->control->have.ranges.n; i++)
-		note_wanted(s, p, &ev->control->have.ranges.v[i]);
+		note_wanted(s, peer, &ev->control->have.ranges.v[i]);
 }
 
 /* A verdict cannot cover what has reached a neighbor since the peer asked. */
@@ -74,7 +61,7 @@ void gaps_check(struct sim *s, uint32_t peer, uint32_t number, const char *who)
 
 		if (other == NOBODY || s->peers.v[other].node == NULL)
 			continue;
-		if (has_held_since(s, other, number, ms))
+		if (check_held_since(s, other, number, ms))
 			what = "holds";
 		else if (has_fetched_since(s, other, number, ms))
 			what = "is fetching";
