@@ -4,6 +4,7 @@
 #define DEPLOY_TREE_H
 
 #include "deploy/pure/entry.h"
+#include "io/os/tree_entries.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TREE_READ (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
 #define ACCESS_ACL "system.posix_acl_access"
 #define DEFAULT_ACL "system.posix_acl_default"
 
@@ -47,9 +47,6 @@ bool tree_is_text(int folder, const char *name);
  * These nodes have no `stat`. */
 bool tree_each(const struct tree_node *node, int folder, int other,
 	       bool (*visit)(void *, const struct tree_node *), void *ctx);
-/* Opens a folder, but no link to one. */
-int tree_open(int folder, const char *name);
-bool tree_same_mount(int a, int b);
 /* Renames an entry, unless the new name exists. It sets only errno. */
 bool tree_move(int from, const char *name, int to, const char *new_name);
 /* Exchanges two entries atomically. Either may be missing. */
