@@ -19,7 +19,8 @@ def shop(net):
 def test_it_sells_offline_and_delivers_later(net, shop):
     shop.host.run("--put", "price.tea", "199", check=True)  # tells the list from the answer
     wait_until(lambda: shop.sell() == "250")
-    shop.till.prompt("coal\nno key", "^coal has no price\nno key has no price", 30)
+    for item in "coal", "no key":  # the courier may print between the two answers
+        shop.till.prompt(item, f"^{item} has no price", 30)
     online = len(shop.wait_delivered())
     shop.office.kill()
     assert shop.sell() == "199"
