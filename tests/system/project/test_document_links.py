@@ -53,6 +53,11 @@ def test_all_relative_links_resolve():
     assert not broken, "\n".join(broken)
 
 
+def test_the_index_links_to_every_page():
+    linked = set(RELATIVE_LINK.findall(prose(ROOT / "docs/README.md")))
+    assert {page.name for page in ROOT.glob("docs/*.md")} - linked == {"README.md"}
+
+
 def test_missing_files_and_anchors_are_detected(tmp_path):
     page = tmp_path / "a.md"
     page.write_text("## 1. The `key`\n```\n# code\n```\n"
