@@ -39,6 +39,7 @@ import durable
 import extras
 import library
 import lockstep
+import long_line
 import machine
 import report
 import rows
@@ -57,7 +58,7 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "query": calls.query, "distant-query": distant_calls.query, "numbered": calls.numbered,
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
-          **library.ROWS, **wire_bytes.ROWS}
+          "long-line": long_line.long_line, **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 

@@ -22,8 +22,7 @@ NATS_SERVER = shutil.which("nats-server") or shutil.which("/usr/sbin/nats-server
 ETCD = shutil.which("etcd")
 
 
-def batches(values, size):
-    pairs = list(values.items())
+def batches(pairs, size):
     return (pairs[at:at + size] for at in range(0, len(pairs), size))
 
 
@@ -152,15 +151,15 @@ class JetStream(Cluster):
     """A stream in files with three replicas. Other choices favor its speed: no TLS, no size
     limit, the publisher at the leader, and consumers in memory that acknowledge nothing."""
 
-    def __init__(self, directory, base, yards):
+    def __init__(self, directory, base, yards, host="127.0.0.1"):
         super().__init__(directory, base)
-        self.client = yards / "jetstream_client"
+        self.client, self.host = yards / "jetstream_client", host
 
     def try_request(self, subject, body):
         """The API's answer, or None while the cluster is not ready."""
         text = json.dumps(body)
         with contextlib.suppress(OSError), \
-                socket.create_connection(("127.0.0.1", self.base), 1) as server, \
+                socket.create_connection((self.host, self.base), 1) as server, \
                 server.makefile("rb") as lines:
             server.sendall(('CONNECT {"verbose":false}\r\nSUB r 1\r\n'
                             f"PUB $JS.API.{subject} r {len(text)}\r\n{text}\r\n").encode())
@@ -172,6 +171,18 @@ class JetStream(Cluster):
 
     def request(self, subject, **body):
         return self.wait(lambda: self.try_request(subject, body), subject)
+
+    def publish(self, port, pairs):
+        """Takes pairs of subject and data. Waits for the acknowledgement of each batch's last."""
+        with socket.create_connection((self.host, port), WAIT_SECONDS) as server, \
+                server.makefile("rb") as lines:
+            server.sendall(b'CONNECT {"verbose":false}\r\nSUB r 1\r\n')
+            for batch in batches(pairs, 1000):
+                server.sendall("".join(
+                    f"PUB {subject} {'r ' if i == len(batch) else ''}{len(data)}\r\n{data}\r\n"
+                    for i, (subject, data) in enumerate(batch, 1)).encode())
+                if b'"error"' in (answer := next(line for line in lines if line.startswith(b"{"))):
+                    raise Failed(f"the stream refused a message: {answer}")
 
     def start(self):
         routes = [f"nats://127.0.0.1:{self.base + len(SERVERS) + i}" for i in SERVERS]
@@ -219,16 +230,7 @@ class Bucket(JetStream):
         return [self.base + (leader + i) % len(SERVERS) for i in SERVERS]
 
     def load(self, values):
-        """Waits for the acknowledgement of each batch's last write."""
-        with socket.create_connection(("127.0.0.1", self.ports()[0]), WAIT_SECONDS) as server, \
-                server.makefile("rb") as lines:
-            server.sendall(b'CONNECT {"verbose":false}\r\nSUB r 1\r\n')
-            for batch in batches(values, 1000):
-                server.sendall("".join(
-                    f"PUB $KV.v.{key} {'r ' if key == batch[-1][0] else ''}{len(data)}\r\n"
-                    f"{data}\r\n" for key, data in batch).encode())
-                if b'"error"' in (answer := next(line for line in lines if line.startswith(b"{"))):
-                    raise Failed(f"the bucket refused a value: {answer}")
+        self.publish(self.ports()[0], [(f"$KV.v.{key}", data) for key, data in values.items()])
 
 
 class Etcd(Cluster):
@@ -267,7 +269,7 @@ class Etcd(Cluster):
         def encoded(text):
             return base64.b64encode(text.encode()).decode()
 
-        for batch in batches(values, 128):  # the limit of a transaction
+        for batch in batches(list(values.items()), 128):  # the limit of a transaction
             puts = [{"request_put": {"key": encoded(key), "value": encoded(data)}}
                     for key, data in batch]
             self.wait(lambda: self.try_request(0, "kv/txn", success=puts), "a transaction")

@@ -37,6 +37,8 @@ class Chain(calls.Hosts):
 
 
 class Leaf(Cluster):
+    started = OFFICE, SHOP
+
     def __init__(self, directory, hosts, given):
         super().__init__(directory, PORT)
         self.hosts, self.given = hosts, given
@@ -51,11 +53,18 @@ class Leaf(Cluster):
                  SHOP: {"remotes": [{"url": f"tls://{hub}:{PORT + 1}",
                                      "tls": {"ca_file": "cert"}}]}}
         for host, leaf in sides.items():
-            log = self.directory / f"{host}.log"
-            config = {"listen": f"127.0.0.1:{PORT}", "leafnodes": leaf, "log_file": log.name}
+            config = {**self.settings(host), "leafnodes": leaf, "log_file": f"{host}.log"}
             (self.directory / f"{host}.conf").write_text(json.dumps(config, indent=1))
-            self.spawn([*self.hosts.prefix(host), NATS_SERVER, "-c", f"{host}.conf"])
-            self.wait(lambda: log.exists() and "Server is ready" in log.read_text(), "nats-server")
+        for host in self.started:
+            self.start_server(host)
+
+    def settings(self, host):
+        return {"listen": f"127.0.0.1:{PORT}"}
+
+    def start_server(self, host):
+        log = self.directory / f"{host}.log"
+        self.spawn([*self.hosts.prefix(host), NATS_SERVER, "-c", f"{host}.conf"])
+        self.wait(lambda: log.exists() and "Server is ready" in log.read_text(), "nats-server")
 
     def program(self, host):
         return [*self.hosts.prefix(host), *calls.nats_program(self.given, PORT)]

@@ -1,0 +1,249 @@
+"""The rows of `--only long-line`: bulk jobs for a machine that is 150 ms away, at 40 Mbit/s.
+
+It is behind NAT, and the network has three servers. The references are an rsync daemon without
+encryption, and a NATS leaf node that mirrors a stream over TLS. Each time includes starting and
+connecting the distant program, except for the import and the backlog. Every job has a new network.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from functools import partial
+from http.client import HTTPConnection
+from pathlib import Path
+
+from clusters import NATS_SERVER, Cluster, JetStream
+from distant_calls import OFFICE, ROUND_TRIP_MS, SHOP, Leaf
+from distribution import LIMIT_SECONDS, PORT, Upload, namespaces
+from network import Failed
+from rows import Row
+
+FAR = 3  # our distant machine; the servers come before it
+MBIT, FILE_BYTES, DATA_BYTES = 40, 20_000, 100
+QUICK_DIVISOR = 50
+Figures = dict[str, float]  # by unit
+
+
+@contextmanager
+def timed() -> Iterator[Figures]:
+    figures: Figures = {}
+    begin = time.monotonic()
+    yield figures
+    figures["s"] = time.monotonic() - begin
+
+
+def texts(count: int) -> list[str]:
+    return [os.urandom(DATA_BYTES // 2).hex() for _ in range(count)]
+
+
+def make_files(folder: Path, count: int) -> list[Path]:
+    folder.mkdir()
+    for i in range(count):
+        (folder / f"file{i}").write_bytes(os.urandom(FILE_BYTES))
+    return list(folder.iterdir())
+
+
+def run(cluster: Cluster, argv: list, text: str = "") -> bytes:
+    done = subprocess.run(argv, cwd=cluster.directory, input=text.encode(), capture_output=True,
+                          timeout=LIMIT_SECONDS, check=False)
+    if done.returncode != 0:
+        raise Failed(f"{argv}: {done.stderr[-1000:]!r}")
+    return done.stdout
+
+
+class Ours(Upload):
+    far = FAR
+
+    def __init__(self, directory: Path, hosts: namespaces.Hosts, given: Namespace) -> None:
+        prefixes = [*map(hosts.prefix, range(FAR)), hosts.add_behind(FAR)]
+        super().__init__(directory, Namespace(n=FAR, address=hosts.address,
+                                              prefix=prefixes.__getitem__), given.bin)
+        self.network = hosts
+
+    def address(self, i: int) -> str:
+        return "0.0.0.0"
+
+    def peer(self, i: int, *words: str | Path, text: str = "") -> bytes:
+        return run(self, self.command(i, *words), text)
+
+    def await_figure(self, field: str, least: int, *machines: int) -> None:
+        for i in machines:
+            self.wait(lambda i=i: self.status(i).get(field, -1) >= least, f"{field} of host {i}")
+
+    def await_files(self, i: int, count: int) -> None:
+        self.await_figure("files_received_bytes", count * FILE_BYTES, i)
+        self.wait(lambda: self.status(i)["files_missing"] == 0, f"the files of host {i}")
+
+    def join(self) -> None:
+        self.start_daemon(FAR)
+        self.await_figure("machines", FAR + 1, 0, FAR)
+
+    def visit(self) -> None:
+        """Makes the distant machine a member that is off."""
+        self.join()
+        self.stop_daemon(FAR)
+
+    def records(self, count: int, owned: bool) -> str:
+        prefix = "key"
+        if owned:
+            secret = self.directory / "host0/state/owner.key"
+            secret.touch(0o600)
+            secret.write_bytes(self.peer(0, "genkey"))
+            prefix = self.peer(0, "to", "owner").decode().strip()
+        return "".join(json.dumps({"key": f"{prefix}.{i}", "data": data}) + "\n"
+                       for i, data in enumerate(texts(count)))
+
+    def fetch(self, field: str, count: int) -> Figures:
+        self.await_figure(field, count, *self.servers)
+        with timed() as figures:
+            self.start_daemon(FAR)
+            self.await_figure(field, count, FAR)
+        return figures
+
+    def files(self, count: int) -> Figures:
+        self.visit()
+        paths = make_files(self.directory / "source", count)
+        for path in paths:
+            self.peer(0, "upload", path, path.name)
+        for i in self.servers[1:]:
+            self.await_files(i, count)
+        with timed() as figures:
+            self.start_daemon(FAR)
+            self.await_files(FAR, count)
+        if any(self.peer(FAR, "download", path.name, "-") != path.read_bytes() for path in paths):
+            raise Failed("a copy differs")
+        return figures
+
+    def messages(self, count: int) -> Figures:
+        self.visit()
+        self.peer(0, "send", text="\n".join(texts(count)))
+        return self.fetch("store_messages", count)
+
+    def values(self, count: int, owned: bool = False) -> Figures:
+        self.peer(0, "put", "--json", text=self.records(count, owned))
+        return self.fetch("values", count)
+
+    def confirmed_import(self, count: int) -> Figures:
+        self.join()
+        records = self.records(count, owned=True)
+        with timed() as figures:
+            self.peer(0, "put", "--json", "--confirm", "--all", "--wait", "300", text=records)
+        return figures
+
+    def backlog(self, count: int) -> Figures:
+        self.visit()
+        self.network.cut([FAR], verdict="reject with tcp reset")
+        self.start_daemon(FAR)
+        self.wait_linked(FAR, 0)
+        self.peer(FAR, "send", text="\n".join(texts(count)))
+        _, before = self.network.line_counters(FAR)
+        self.network.heal()
+        self.wait_linked(FAR, 1)
+        with timed() as figures:
+            self.await_figure("store_messages", count, *self.servers)
+        return {**figures, "MB": (self.network.line_counters(FAR)[1] - before) / 1e6}
+
+
+class Rsync(Cluster):
+    far, title = SHOP, "rsync"
+
+    def __init__(self, directory: Path, hosts: namespaces.Hosts, _: Namespace) -> None:
+        super().__init__(directory, PORT)
+        self.hosts = hosts
+
+    def start(self) -> None:
+        log = self.directory / "log"
+        self.directory.chmod(0o755)  # the daemon reads as another user
+        (self.directory / "config").write_text(
+            f"log file = {log}\nreverse lookup = false\n[source]\npath = {self.directory}/source\n")
+        self.spawn([*self.hosts.prefix(OFFICE), "rsync", "--config=config", "--daemon",
+                    "--no-detach"])
+        self.wait(lambda: log.exists() and "listening" in log.read_text(), "rsync")
+
+    def fetch(self, count: int) -> Figures:
+        make_files(self.directory / "source", count)
+        with timed() as figures:
+            run(self, [*self.hosts.prefix(SHOP), "rsync", "-r", "--fsync",
+                       f"rsync://{self.hosts.address(OFFICE)}/source/", "copy"])
+        run(self, ["diff", "-r", "source", "copy"])
+        return figures
+
+
+class Mirror(Leaf):
+    far, title = SHOP, "NATS mirror"
+    started = (OFFICE,)
+
+    def settings(self, host: int) -> dict:
+        address = self.hosts.address(host)
+        return {"listen": f"{address}:{PORT}", "http": f"{address}:{PORT + 2}",
+                "jetstream": {"domain": f"host{host}", "store_dir": f"store{host}"}}
+
+    def routes(self) -> str:
+        with closing(HTTPConnection(self.hosts.address(SHOP), PORT + 2, timeout=10)) as monitor:
+            monitor.request("GET", "/leafz?subs=1")
+            return monitor.getresponse().read().decode()
+
+    def fetch(self, count: int, keyed: bool = False) -> Figures:
+        hub, leaf = (JetStream(self.directory, PORT, self.given.yards, self.hosts.address(host))
+                     for host in (OFFICE, SHOP))
+        stream = {"name": "b", "storage": "file", "max_msgs_per_subject": 1 if keyed else -1}
+        hub.request("STREAM.CREATE.b", subjects=["key.*"], **stream)
+        hub.publish(PORT, [(f"key.{i * keyed}", data) for i, data in enumerate(texts(count))])
+        api = f"$JS.host{OFFICE}.API"
+        with timed() as figures:
+            self.start_server(SHOP)
+            # A mirror that finds no route to its source would pause for seconds.
+            self.wait(lambda: api in self.routes(), "the leaf's link")
+            leaf.request("STREAM.CREATE.b", mirror={"name": "b", "external": {"api": api}}, **stream)
+            self.wait(lambda: leaf.request("STREAM.INFO.b")["state"]["messages"] == count,
+                      "the mirror")
+        return figures
+
+
+# Each job has a count, a title, our load, and the reference with its load.
+JOBS = ((100, "small files", Ours.files, Rsync, Rsync.fetch),
+        (100_000, "missed messages", Ours.messages, Mirror, Mirror.fetch),
+        (20_000, "values", Ours.values, Mirror, partial(Mirror.fetch, keyed=True)),
+        (20_000, "owned values", partial(Ours.values, owned=True), None, None),
+        (20_000, "owned values, imported and confirmed", Ours.confirmed_import, None, None),
+        (50_000, "queued messages, up the line", Ours.backlog, None, None))
+
+
+def measure(system: type, load: Callable[..., Figures], count: int, given: Namespace) -> Figures:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, \
+            namespaces.Hosts(FAR + 1) as hosts, \
+            closing(system(Path(directory), hosts, given)) as cluster:
+        rate, in_flight = f"{MBIT}mbit", MBIT * 125 * ROUND_TRIP_MS
+        hosts.limit_line(cluster.far, rate, rate, queue=in_flight)
+        hosts.delay_line(cluster.far, ROUND_TRIP_MS / 2, 0)
+        cluster.start()
+        return load(cluster, count)
+
+
+def long_line(given: Namespace) -> tuple[list[Row], dict]:
+    """Returns the rows, and the figures of all rounds."""
+    obstacle = namespaces.why_not()
+    if obstacle or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+        return [Row("long-line", "long line", "", None, note=obstacle or "needs /dev/net/tun")], {}
+    # In a user namespace, rsync cannot switch to its unprivileged user.
+    installed = {Rsync: shutil.which("rsync") and Path("/").owner() == "root", Mirror: NATS_SERVER}
+    rows, results = [], {}
+    for size, job, load, other, other_load in JOBS:
+        count = size // QUICK_DIVISOR if given.quick else size
+        ours, theirs = results[job] = [], []
+        for _ in range(given.rounds):
+            ours.append(measure(Ours, load, count, given))
+            if installed.get(other):
+                theirs.append(measure(other, other_load, count, given))
+        title = f"long line: {count:,} {job}"
+        if other:
+            title += f" / {other.title}{'' if theirs else ' (not run)'}"
+        rows += [Row("long-line", title, unit, None, values=[one[unit] for one in ours],
+                     references=[one[unit] for one in theirs]) for unit in ours[0]]
+    return rows, results
