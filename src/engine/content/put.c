@@ -1,5 +1,6 @@
 /* Stores the content of a local put, and holds it until its record is written.
  */
+#include "engine/content/put.h"
 #include "engine/content/content_impl.h"
 
 #include "io/os/clock.h"
@@ -16,6 +17,7 @@
 struct content_put {
 	struct content *content;
 	struct blob *blob; /* once it is stored */
+	struct buf earlier; /* pointers to the blobs of joined puts */
 	struct content_path path;
 	int fd;
 	uint64_t written, reserved;
@@ -183,9 +185,27 @@ void content_put_free(struct content_put *p)
 	p->content->used -= p->reserved;
 	p->content->promised -= p->reserved - p->written;
 	release_locked(p->content, p->blob);
+	for (size_t i = 0; i < p->earlier.len / sizeof(void *); i++)
+		release_locked(p->content,
+			       ((struct blob **)(void *)p->earlier.data)[i]);
 	mutex_unlock(&p->content->mu);
+	buf_free(&p->earlier);
 	buf_free(&p->list);
 	free(p);
+}
+
+struct content_put *content_put_join(struct content_put *p,
+				     struct content_put *earlier)
+{
+	if (p == NULL || earlier == NULL)
+		return p != NULL ? p : earlier;
+	p->earlier = earlier->earlier;
+	earlier->earlier = (struct buf){ 0 };
+	buf_add(&p->earlier, &earlier->blob, sizeof(void *));
+	if (!p->earlier.failed)
+		earlier->blob = NULL;
+	content_put_free(earlier);
+	return p;
 }
 
 /* Holds or releases the content of a record. Returns false if it is missing. */
