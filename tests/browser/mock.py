@@ -108,7 +108,9 @@ class Handler(BaseHTTPRequestHandler):
         self.server.paths.append(url.path)
         network = self.server.network
         file = PAGE / (url.path[1:] or "index.html")
-        if url.path == "/map":
+        if self.path == "/map?idle=1":
+            self.answer_json({**network.map(), "age_ms": 180000})
+        elif url.path == "/map":
             self.answer_json(network.map())
         elif url.path == "/trace":
             query = dict(urllib.parse.parse_qsl(url.query))

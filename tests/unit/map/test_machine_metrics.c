@@ -1,0 +1,61 @@
+#include "test.h"
+
+#include "map/print.h"
+
+TEST(malformed_and_later_vitals_are_ignored)
+{
+	static const char *const rows[][2] = {
+		{ "", ",,,,,,,,,,,,,,,,,," },
+		{ "7,,0,5", "7,,0,,,,,,,,,,,,,,,," },
+		{ "x,-1,1.5,9223372036854775808,2,", ",,,,2,,,,,,,,,,,,,," },
+		{ ",,,,,,,,,,,,,,,,,1,2,3,", ",,,,,,,,,,,,,,,,,1," },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct buf b = { 0 };
+
+		vitals_write(vitals_read(rows[i][0], strlen(rows[i][0])), &b);
+		assert_string_equal(buf_said(&b), rows[i][1]);
+		buf_free(&b);
+	}
+}
+
+static bool has(enum member_state state, const struct answer *a,
+		const char *text)
+{
+	struct member_record record = { .about = "a", .state = state };
+	struct surveyed row = { &record, a };
+	struct buf b = { 0 };
+	bool found;
+
+	print_metrics(&row, 1, &b);
+	found = strstr(buf_said(&b), text) != NULL;
+	buf_free(&b);
+	return found;
+}
+
+TEST(an_unknown_figure_has_no_sample)
+{
+	const struct answer old = { .reply.view = { .about = "a", .count = 3 } };
+
+	assert_true(has(MEMBER_REPORTED, NULL, "machine_info{"));
+	assert_false(has(MEMBER_REPORTED, NULL, "machine_absent{"));
+	assert_false(has(MEMBER_LISTED, NULL, "machine_answered{"));
+	assert_true(has(MEMBER_LISTED, &old, "neighbors{machine=\"a\"} 3\n"));
+	assert_false(has(MEMBER_LISTED, &old, "values_failed{"));
+	assert_false(has(MEMBER_LISTED, &old, "journal_up{"));
+	assert_false(has(MEMBER_ABSENT, &old, "neighbors{"));
+}
+
+TEST(another_program_at_the_address_does_not_answer_for_the_machine)
+{
+	const struct answer others[] = {
+		{ .reply.view = { .about = "b" } },
+		{ .reply.view = { .about = "a", .no_daemon = true } },
+	};
+
+	for (const struct answer *a = others; a < others + 2; a++) {
+		assert_true(has(MEMBER_LISTED, a, "answered{machine=\"a\"} 0"));
+		assert_false(has(MEMBER_LISTED, a, "neighbors{"));
+	}
+}
