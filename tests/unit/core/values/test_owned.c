@@ -350,6 +350,28 @@ OWNED_TEST(changes_wait_for_a_ping_after_each_window)
 	assert_null(said(f, MSG_LIVELINESS));
 }
 
+OWNED_TEST(the_window_follows_the_line)
+{
+	static const unsigned rounds[][2] = {
+		/* seals before and behind the ping; the time of the reply */
+		{ SEALS_MAX, 200 },
+		{ 320 + 76, 400 },
+		{ (400 - 76) + 108, 1000 },
+		{ (200 - 108) + 28, 1000 },
+		{ SEALS_MAX - 28, 200 }
+	};
+
+	befriend(0, SEALS);
+	f->node->n.links[0].info.rtt_ms = 200;
+	f->node->n.links[0].uplink.least_ms = 200;
+	put_owned(1200);
+	for (size_t i = 0; i < COUNT_OF(rounds); i++) {
+		assert_int_equal(fill_window(), rounds[i][0]);
+		f->now += rounds[i][1];
+		reply_to_ping(0);
+	}
+}
+
 OWNED_TEST(a_ping_that_precedes_the_seals_does_not_open_the_window)
 {
 	befriend(0, SEALS);
