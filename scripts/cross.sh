@@ -103,7 +103,7 @@ build_packages() {
 	packaging/debian/set-aside.sh "$build" "$version"
 	for arch in arm64 armhf; do
 		BUILD=$build "$script" $arch env -u SEEDPEER_BIN BUILD="$build/cross/$arch" \
-			packaging/debian/build.sh "$version" "$build/packages"
+			packaging/debian/build.sh "$version" "$build/packages" "$build/symbols"
 	done
 }
 
