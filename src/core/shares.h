@@ -1,0 +1,45 @@
+/* Finds the writer, and the pattern of keys, that take over half of some space.
+ * It uses a weighted majority vote, which needs constant memory but several
+ * passes over the items:
+ *
+ *	do
+ *		for each item: shares_add(&s, ...);
+ *	while (shares_end_pass(&s));
+ *
+ * Items may change meanwhile: each result is counted within one pass. Pure. */
+#ifndef CORE_SHARES_H
+#define CORE_SHARES_H
+
+#include "base/topic.h"
+#include "wire/record.h"
+
+#define SHARE_NAME_MAX (TOPIC_MAX + sizeof FILE_PREFIX ">")
+
+struct share {
+	char name[SHARE_NAME_MAX];
+	unsigned percent; /* 0: none has over half */
+	/* Private: */
+	char candidate[SHARE_NAME_MAX];
+	uint64_t lead, bytes;
+};
+
+/* Zero-initialize it. */
+struct shares {
+	struct share writer, keys;
+	/* Private: */
+	unsigned pass; /* even ones find candidates, and odd ones count them */
+	uint64_t bytes;
+};
+
+struct store;
+
+/* The key may be empty. */
+void shares_add(struct shares *s, struct plain_text writer,
+		struct plain_text key, uint64_t bytes);
+/* Adds the half of the store that arrived last, with addresses as writers. The
+ * other half would hide a flood, because the largest run is evicted first. */
+void shares_add_store(struct shares *s, const struct store *store);
+/* Returns whether another pass is needed. */
+bool shares_end_pass(struct shares *s);
+
+#endif
