@@ -1,7 +1,5 @@
 #include "core/shares.h"
 
-#include "core/gossip/store/store.h"
-
 #include <string.h>
 #include <sys/param.h>
 
@@ -51,25 +49,6 @@ void shares_add(struct shares *s, struct plain_text writer,
 		s->writer.bytes += bytes;
 	if (topic_passes(s->keys.candidate, key.at, key.n))
 		s->keys.bytes += bytes;
-}
-
-void shares_add_store(struct shares *s, const struct store *store)
-{
-	/* Small messages use up the store's count before its bytes. */
-	uint64_t least = store->bytes_max / MAX(store->count_max, 1);
-
-	for (uint32_t i = 0; i < store->heap_n; i++) {
-		const struct origin *run = store->heap[i];
-		uint64_t bytes = 0;
-
-		for (const struct stored *e = run->held_oldest; e != NULL;
-		     e = e->newer)
-			if (store_is_recent(store, e, e->v.last, NULL))
-				bytes += MAX(store_size(&e->v),
-					     least * slice_count(&e->v));
-		shares_add(s, text_of(addr_text(&run->id.addr).s), text_of(""),
-			   bytes);
-	}
 }
 
 /* Makes a candidate with a majority the result. Returns whether that is new. */

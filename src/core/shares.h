@@ -31,14 +31,9 @@ struct shares {
 	uint64_t bytes;
 };
 
-struct store;
-
 /* The key may be empty. */
 void shares_add(struct shares *s, struct plain_text writer,
 		struct plain_text key, uint64_t bytes);
-/* Adds the half of the store that arrived last, with addresses as writers. The
- * other half would hide a flood, because the largest run is evicted first. */
-void shares_add_store(struct shares *s, const struct store *store);
 /* Returns whether another pass is needed. */
 bool shares_end_pass(struct shares *s);
 
