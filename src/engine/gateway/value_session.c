@@ -50,6 +50,8 @@ void session_reply(struct session *s, const struct value_result *r,
 					      .progress = s->file.progress,
 					      .more = more } };
 
+	m.value_reply.folder_held = s->file.folder_held;
+	m.value_reply.folder_size = s->file.folder_size;
 	/* The usual reason could name a machine. */
 	if (s->limited && r->status == VALUE_UNKNOWN)
 		m.value_reply.reason =

@@ -124,6 +124,30 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 	}
 }
 
+TEST(a_receipt_for_a_folder_must_cover_its_parts)
+{
+	const struct member_record listed = { .about = "web" };
+	const uint8_t data[2 * HASH_BYTES + 1] = { 0 };
+	const struct record stamp = { text_of("file~a"),
+				      .data = { data, sizeof data } };
+	struct msg_view v = { FILE_IS(WHOLE), .has_value = true };
+
+	v.says_hook = true;
+	v.hook = APPLY_NO_HOOK;
+	assert_int_equal(outcome_judge(&v, &stamp, &listed, false).outcome,
+			 OUTCOME_NO_HOOK);
+	v.hook = APPLY_APPLIED;
+	for (int covers = 0; covers < 2; covers++) {
+		v.folders = covers;
+		assert_int_equal(
+			outcome_judge_stored(&v, &stamp, &listed).outcome,
+			covers ? OUTCOME_OK : OUTCOME_UNSUPPORTED);
+		assert_int_equal(
+			outcome_judge(&v, &stamp, &listed, false).outcome,
+			covers ? OUTCOME_APPLIED : OUTCOME_UNSUPPORTED);
+	}
+}
+
 #define RUN(n) .id.incarnation = (n)
 #define VALUE .says_value = true, .has_value = true
 #define THROUGH(seq) .says_through = true, .through = (seq)
