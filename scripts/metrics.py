@@ -22,7 +22,7 @@ def source(*patterns: str) -> str:
 
 
 def table(code: str, marked: list[str]) -> str:
-    macros = dict(re.findall(r'#define (\w+) "(.*)"', source("**/*.h")))
+    macros: dict[str, str] = dict(re.findall(r'#define (\w+) "(.*)"', source("**/*.h")))
     rows = []
     for kind, field, name, text in ROW.findall(code):
         metric = f"`seedpeer_{name}{'_total' if kind == 'COUNTER' else ''}`"
