@@ -200,7 +200,8 @@ class Mirror(Leaf):
             self.start_server(SHOP)
             # A mirror that finds no route to its source would pause for seconds.
             self.wait(lambda: api in self.routes(), "the leaf's link")
-            leaf.request("STREAM.CREATE.b", mirror={"name": "b", "external": {"api": api}}, **stream)
+            leaf.request("STREAM.CREATE.b", mirror={"name": "b", "external": {"api": api}},
+                         **stream)
             self.wait(lambda: leaf.request("STREAM.INFO.b")["state"]["messages"] == count,
                       "the mirror")
         return figures

@@ -145,6 +145,18 @@ def test_the_rows_of_slow_lines_are_measured(tmp_path, group, count):
     assert raw["failures"] == [] and [row.value > 0 for row in table] == [True] * count
 
 
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_the_long_line_counts_at_least_one_copy_of_a_backlog(monkeypatch, tmp_path):
+    monkeypatch.setattr(bench.long_line, "JOBS", bench.long_line.JOBS[-1:])
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only",
+                                          "long-line", "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    if table[0].note:
+        pytest.skip(table[0].note)
+    assert [row.unit for row in table] == ["s", "MB"] and table[1].value > 0.1
+
+
 def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", "")
     table, raw = bench.run(bench.options(["--only", "traffic", "--out", str(tmp_path)]))

@@ -39,11 +39,26 @@ void resend_queue_answered(struct step *s, uint8_t slot);
 void outage_start(struct step *s, bool knows_direct);
 void outage_on_seed(struct step *s, const struct ev_seed *ev,
 		    bool knows_direct);
+void outage_link_up(struct step *s, uint8_t slot);
 void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m);
 /* A neighbor is fetching old messages, so a push would duplicate them. */
 void outage_note_progress(struct step *s);
 void outage_tick(struct step *s);
 /* Sets `holds` and `barred` of the resend queue; sync_pump calls it. */
 void outage_update(struct step *s);
+/* Returns the links that should get the queued messages without a push. */
+link_set outage_fetchers(const struct step *s);
+
+/* --- handover.c: announcing a backlog to one neighbor outside (R23) ------- */
+
+/* Notes the backlog: own queued messages, and others' that came since then. */
+void handover_begin(struct step *s, int64_t since_ms);
+/* Call it before the store is announced to the link. */
+void handover_link_up(struct step *s, uint8_t slot, link_set outside);
+void handover_forget_link(struct step *s, uint8_t slot);
+void handover_on_have(struct step *s, uint8_t slot,
+		      const struct range_list *ranges);
+void handover_tick(struct step *s);
+int64_t handover_deadline(const struct step *s);
 
 #endif

@@ -27,7 +27,8 @@ static void link_to(struct fixture *f, uint8_t slot)
 {
 	struct msg_peer_request m = { .id = number_id(slot),
 				      .listed = true,
-				      .ages = true };
+				      .ages = true,
+				      .inquires = true };
 
 	if (slot == INSIDE && addr_is_relayed(&node_self(f->node)->addr))
 		m.id.addr = relayed_addr(1);
@@ -366,5 +367,168 @@ TEST(a_peer_without_a_journal_reports_no_outage)
 
 	seed_fails(f, 0, true);
 	assert_false(node_outlook(f->node).outage);
+	fixture_free(f);
+}
+
+/* --- handover.c --- */
+
+/* Returns the first seq that the last step announced to the link, or 0. */
+static uint64_t first_told(struct fixture *f, uint8_t slot)
+{
+	const struct message *m;
+
+	for (unsigned i = 0; (m = said_to(f, slot, MSG_HAVE, i)) != NULL; i++)
+		if (m->have.ranges.n > 0)
+			return m->have.ranges.v[0].first;
+	return 0;
+}
+
+/* Neighbor 1 is the carrier of me1-18. Neighbor 2 has just linked. */
+static struct fixture *with_carrier(enum kind kind)
+{
+	struct fixture *f = daemon_of(kind);
+
+	lose_seeds(f);
+	sell(f, 18);
+	seed_fails(f, 0, false);
+	link_to(f, OUTSIDE);
+	assert_int_equal(first_told(f, OUTSIDE), 1);
+	link_to(f, 2);
+	assert_int_equal(first_told(f, 2), 0);
+	return f;
+}
+
+/* Passes time, and returns the links that are told of a run's first message. */
+static link_set told_within(struct fixture *f, int64_t ms)
+{
+	link_set told = 0;
+
+	for (; ms > 0; ms -= 100) {
+		for (uint8_t i = 0; i < LINK_SLOTS; i++)
+			f->node->n.links[i].info.heard_ms = f->now;
+		f->now += 100;
+		step_kind(f, EV_TICK);
+		for (uint8_t i = 0; i < LINK_SLOTS; i++)
+			if (first_told(f, i) == 1)
+				told |= link_bit(i);
+	}
+	return told;
+}
+
+TEST(a_backlog_is_announced_to_a_second_neighbor_only_when_that_stalls)
+{
+	for (enum kind kind = DIRECT; kind <= ALL_RELAYED; kind++) {
+		struct fixture *f = with_carrier(kind);
+
+		answer_look(f, 18);
+		assert_queued(f, 0);
+		for (int seq = 1; seq < 10; seq++) {
+			play(f, "2 has me%d", seq);
+			assert_int_equal(told_within(f, 9000), 0);
+		}
+		play(f, "publish; 2 has me19");
+		assert_int_equal(told_within(f, 1000), link_bit(2));
+		fixture_free(f);
+	}
+}
+
+TEST(one_neighbor_at_a_time_replaces_a_lost_carrier)
+{
+	struct fixture *f = with_carrier(RELAYED);
+
+	link_to(f, 3);
+	play(f, "1 drops");
+	assert_int_equal(told_within(f, 19000), link_bit(2));
+	assert_queued(f, 18);
+	hear_view(f, 2, 18);
+	assert_queued(f, 0);
+	assert_int_equal(told_within(f, 1000), link_bit(3));
+	fixture_free(f);
+}
+
+TEST(a_carrier_on_a_slow_line_gets_a_minute)
+{
+	struct fixture *f = with_carrier(RELAYED);
+
+	assert_int_equal(told_within(f, 59000), 0);
+	assert_int_equal(told_within(f, 12000), link_bit(2));
+	fixture_free(f);
+}
+
+TEST(a_waiting_neighbor_is_kept_from_reporting_a_gap)
+{
+	struct fixture *f = with_carrier(RELAYED);
+	struct range v = { *node_self(f->node), 3, 18 };
+
+	hear(f, 2,
+	     &(struct message){ .type = MSG_HAVE, .have.lacks = { &v, 1 } });
+	assert_non_null(said_to(f, 2, MSG_HAVE, 0));
+	assert_int_equal(said_to(f, 2, MSG_HAVE, 0)->have.awaits.v[0].first, 3);
+	fixture_free(f);
+}
+
+TEST(a_neighbor_of_an_earlier_release_does_not_wait)
+{
+	struct fixture *f = with_carrier(RELAYED);
+	struct msg_peer_request m = { .id = number_id(3),
+				      .listed = true,
+				      .ages = true };
+
+	assert_int_equal(request_as(f, &m), 3);
+	assert_int_equal(first_told(f, 3), 1);
+	fixture_free(f);
+}
+
+TEST(a_large_backlog_of_another_machine_is_first_left_to_its_publisher)
+{
+	for (int large = 0; large < 2; large++) {
+		struct fixture *f = daemon_of(RELAYED);
+
+		lose_seeds(f);
+		play(f, "size 1000; 0 sends a1-%d", large ? 20 : 2);
+		link_to(f, OUTSIDE);
+		assert_int_equal(first_told(f, OUTSIDE), !large);
+		assert_int_equal(told_within(f, 10000),
+				 large ? link_bit(OUTSIDE) : 0);
+		fixture_free(f);
+	}
+}
+
+TEST(a_waiting_publisher_causes_no_second_copy)
+{
+	struct fixture *f = daemon_of(RELAYED);
+
+	play(f, "0 drops");
+	lose_seeds(f);
+	play(f, "size 3000; publish; publish");
+	step_kind(f, EV_SYNC);
+	request_as(f, &(struct msg_peer_request){ .id = number_id(OUTSIDE),
+						  .listed = true,
+						  .ages = true });
+	assert_int_equal(sent_to(f), 0);
+	assert_true(wait_said(f, MSG_LOOK, 1000));
+	hear_view(f, 0, 2);
+	assert_int_equal(node_outlook(f->node).taken, 2);
+	fixture_free(f);
+}
+
+TEST(a_backlog_is_not_pushed_back_to_a_machine_that_may_withhold_it)
+{
+	struct fixture *f = fixture_with_links(0);
+	struct run_ages a = { { 1, relayed_addr(7) }, 0, 1, { { 1, 5000 } } };
+
+	request_as(f, &(struct msg_peer_request){ .id = { 1, relayed_addr(8) },
+						  .ages = true,
+						  .inquires = true });
+	link_to(f, OUTSIDE);
+	hear(f, OUTSIDE,
+	     &(struct message){ .type = MSG_HAVE, .have.ages = { &a, 1 } });
+	for (uint64_t seq = 1; seq <= 2; seq++) {
+		struct batch *b = batch_of(&a.run, seq, seq, "sale");
+
+		hear_slice(f, OUTSIDE, batch_all(b), 0, 0);
+		assert_int_equal(sent_count(f, 0), seq == 2);
+		batch_release(b);
+	}
 	fixture_free(f);
 }
