@@ -34,6 +34,8 @@ uint32_t part_cost(const struct msg_part *request);
 bool part_answers(struct msg_part *answer, const struct msg_part *request);
 /* Returns how much content is likely to fit into `budget` bytes on the wire. */
 uint32_t yield_length(const struct yield *y, uint32_t budget);
+/* Returns the budget that so much content is likely to need. */
+uint32_t yield_budget(const struct yield *y, uint32_t length);
 /* Records an answer that came elapsed_ms after the first one. */
 void yield_note(struct yield *y, const struct msg_part *answer,
 		int64_t elapsed_ms);
