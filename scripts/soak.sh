@@ -8,6 +8,7 @@
 #   sales       the manual's till and office under faults; 30 shops return (MINUTES=10)
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
+#   folders     200 changes of a folder, with kills and power cuts (SEED=N); needs root
 #   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
 #   queries     100 members; 300 tills ask one office; 200 calls while a daemon restarts
 #   machines    --all with 100 machines and without seeds; distant receipts
@@ -43,7 +44,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture faults fuzzing
-	senders sales values files disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd platforms fresh)
+	senders sales values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -106,6 +107,11 @@ journal() {
 files() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'files' with_hosts processes gcc tests/soak/soak_files.py -n 2
+}
+
+folders() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'folders' processes gcc tests/soak/soak_folders.py
 }
 
 disks() {
