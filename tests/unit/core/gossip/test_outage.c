@@ -504,7 +504,8 @@ TEST(a_waiting_publisher_causes_no_second_copy)
 	step_kind(f, EV_SYNC);
 	request_as(f, &(struct msg_peer_request){ .id = number_id(OUTSIDE),
 						  .listed = true,
-						  .ages = true });
+						  .ages = true,
+						  .inquires = true });
 	assert_int_equal(sent_to(f), 0);
 	assert_true(wait_said(f, MSG_LOOK, 1000));
 	hear_view(f, 0, 2);
