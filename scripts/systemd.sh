@@ -19,6 +19,7 @@
 #   programs     the examples till and office as services, across restarts and an outage
 #   workers      receive --exec handles 1,000 messages across 20 stops and kills
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
+#   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
 #   images       an overlay in RAM and a read-only root: five boots, pushes, a new key
@@ -39,6 +40,7 @@ umask 022
 . tests/soak/containers/boards.sh
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
+. tests/soak/containers/folders.sh
 . tests/soak/containers/images.sh
 . tests/soak/containers/libraries.sh
 . tests/soak/containers/lifeline.sh
@@ -800,7 +802,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|owners|restrictive|boards|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|owners|folders|restrictive|boards|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

@@ -13,6 +13,11 @@ install_board_base() {
 	chroot "$WORK/base-i386" dpkg --add-architecture amd64
 }
 
+board_package() {
+	scripts/cross.sh i386 env -u SEEDPEER_BIN BUILD=build/cross/i386 DEB_BUILD_OPTIONS=noopt \
+		packaging/debian/build.sh "$(dpkg-deb -f "$package" Version)" "$WORK"
+}
+
 # offer_later PACKAGE SUFFIX: puts a later version of it into ann's folder `packages`.
 offer_later() {
 	local tree=$WORK/later folder=$WORK/alpha/home/ann/packages
@@ -51,8 +56,7 @@ boards() {
 	local board version
 	[ "$(dpkg --print-architecture)" = amd64 ] || { echo '== boards needs amd64'; return; }
 	version=$(dpkg-deb -f "$package" Version)
-	board=$(scripts/cross.sh i386 env -u SEEDPEER_BIN BUILD=build/cross/i386 DEB_BUILD_OPTIONS=noopt \
-		packaging/debian/build.sh "$version" "$WORK")
+	board=$(board_package)
 	install_board_base
 	# shellcheck disable=SC2034 # create reads it
 	BASES[beta]=base-i386
