@@ -215,6 +215,10 @@ static const struct blob *find_sibling(const struct content *c,
 	const struct blob *best = NULL;
 	uint64_t most = 0, likeness;
 
+	/* The key of a folder's part contains a hash, so no other is like it. */
+	if (versions_at(c, b->slot)->is_part &&
+	    digest_equal(shared, (struct digest){ 0 }))
+		return NULL;
 	for (const struct blob *o = c->blobs; o != NULL; o = o->next) {
 		if (o->whole && digest_equal(o->ref.id, shared))
 			return o;
