@@ -438,11 +438,33 @@ TEST(one_neighbor_at_a_time_replaces_a_lost_carrier)
 
 	link_to(f, 3);
 	play(f, "1 drops");
-	assert_int_equal(told_within(f, 19000), link_bit(2));
+	assert_int_equal(told_within(f, 1000), link_bit(2));
+	assert_int_equal(told_within(f, 9000), 0);
 	assert_queued(f, 18);
 	hear_view(f, 2, 18);
 	assert_queued(f, 0);
 	assert_int_equal(told_within(f, 1000), link_bit(3));
+	fixture_free(f);
+}
+
+TEST(a_new_link_does_not_inherit_the_wait_of_its_slot)
+{
+	struct fixture *f = with_carrier(RELAYED);
+	struct msg_peer_request old = { .id = number_id(3), .ages = true };
+
+	play(f, "2 drops");
+	assert_int_equal(request_as(f, &old), 2);
+	assert_int_equal(first_told(f, 2), 1);
+	fixture_free(f);
+}
+
+TEST(a_burst_of_later_messages_does_not_announce_the_backlog)
+{
+	struct fixture *f = with_carrier(RELAYED);
+
+	play(f, "size 60000; publish; publish; publish; publish; publish");
+	assert_true(wait_said(f, MSG_HAVE, 1000));
+	assert_int_equal(first_told(f, 2), 19);
 	fixture_free(f);
 }
 
