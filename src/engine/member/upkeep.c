@@ -69,6 +69,23 @@ int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
 	return clock_sooner(memory, renewal);
 }
 
+/* A reload may remove entries of [queries], or change their order. */
+static void move_query_failures(struct member *me, const struct config *next)
+{
+	_Atomic int64_t *failing_ms = me->counters.query_failing_ms;
+	int64_t moved_ms[CONFIG_QUERIES_MAX] = { 0 };
+
+	for (size_t i = 0; i < CONFIG_QUERIES_MAX; i++) {
+		const struct config_query *q =
+			config_query_find(next, me->config->queries[i].name);
+
+		if (q != NULL)
+			moved_ms[q - next->queries] = failing_ms[i];
+	}
+	for (size_t i = 0; i < CONFIG_QUERIES_MAX; i++)
+		failing_ms[i] = moved_ms[i];
+}
+
 static void configure(struct member *me, const struct config *c)
 {
 	if (c == NULL)
@@ -77,6 +94,7 @@ static void configure(struct member *me, const struct config *c)
 		me->config = c;
 		return;
 	}
+	move_query_failures(me, c);
 	hub_configure(me->hub, c);
 	relays_configure(keys_relays(me->to_peers.keys), c, NULL);
 	server_limit(me->server, c->peer.connections_max,
