@@ -59,3 +59,29 @@ TEST(another_program_at_the_address_does_not_answer_for_the_machine)
 		assert_false(has(MEMBER_LISTED, a, "neighbors{"));
 	}
 }
+
+TEST(the_clock_offset_has_a_sign_and_omits_the_travel_time)
+{
+	const struct answer a = { .reply.view = { .about = "a", .time_ms = 8000 },
+				  .rtt_us = 4000000,
+				  .wall_ms = 100000 };
+
+	assert_true(has(MEMBER_LISTED, &a, "seconds{machine=\"a\"} -90\n"));
+}
+
+/* Other releases identify a number only by its position. */
+TEST(the_vitals_keep_their_order)
+{
+	struct buf b = { 0 };
+
+	for (size_t i = 0; i < VITALS; i++)
+		buf_fmt(&b, "%s ", vitals_table[i].name);
+	assert_string_equal(
+		buf_said(&b),
+		"disk_size_bytes disk_free_bytes files_missing "
+		"failing_message_hook failing_queries journal_up values_file_up "
+		"values_complete values_full unknown_values hooks_failed "
+		"member_hook_failed messages_unacknowledged messages_lost "
+		"queries queries_failed relay_lines quota_of_files_percent ");
+	buf_free(&b);
+}
