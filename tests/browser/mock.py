@@ -108,9 +108,9 @@ class Handler(BaseHTTPRequestHandler):
         self.server.paths.append(url.path)
         network = self.server.network
         file = PAGE / (url.path[1:] or "index.html")
-        if self.path == "/map?idle=1":
+        if self.path == "/map?problems=1&idle=1":
             self.answer_json({**network.map(), "age_ms": 180000})
-        elif url.path == "/map":
+        elif self.path == "/map?problems=1":
             self.answer_json(network.map())
         elif url.path == "/trace":
             query = dict(urllib.parse.parse_qsl(url.query))
