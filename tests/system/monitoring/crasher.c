@@ -40,6 +40,8 @@ int main(int argc, char **argv)
 		abort(); /* the abort */
 	if (strcmp(how, "stack") == 0)
 		damage_stack();
+	if (strcmp(how, "jump") == 0)
+		((void (*)(void))0x41414140)();
 	if (strcmp(how, "threads") == 0) {
 		(void)pthread_barrier_init(&together, NULL, THREADS);
 		for (int i = 1; i < THREADS; i++)

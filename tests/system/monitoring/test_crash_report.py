@@ -60,6 +60,7 @@ def test_the_line_leads_to_the_place_and_its_caller(tmp_path, flags):
 def test_a_damaged_stack_is_reported_without_its_data(crasher):
     line = crash(crasher, "stack")
     assert places(crasher, line) == ["the fault"] and "4141" not in line["stack"]
+    assert crash(crasher, "jump")["stack"].startswith(" -")  # data has become the place
 
 
 def test_threads_that_crash_together_write_one_line(crasher):
