@@ -16,7 +16,6 @@ struct file_row {
 	uint64_t size;
 	int64_t held; /* -1 if that is unknown */
 	bool folder;
-	bool unread; /* the content is not here, so it may be an index */
 };
 
 static int compare_row(const void *key, const void *row)
@@ -39,7 +38,7 @@ static struct file_row *folder_row(const struct buf *rows,
 	if (key.n > 0 && rows->len > 0)
 		row = bsearch(&key, rows->data, rows->len / sizeof *row,
 			      sizeof *row, compare_row);
-	return row != NULL && (row->folder || row->unread) ? row : NULL;
+	return row != NULL && row->folder ? row : NULL;
 }
 
 static struct file_row describe(struct value_client *c, const struct record *r)
@@ -50,35 +49,17 @@ static struct file_row describe(struct value_client *c, const struct record *r)
 	if (file_ref_parse(r->data.at, r->data.n, &ref))
 		row.held = file_held_of(c, r, &row.size);
 	row.folder = row.size > 0;
-	row.unread = !row.folder && row.held != (int64_t)ref.size;
 	row.size = MAX(row.size, ref.size);
 	return row;
-}
-
-/* Takes the size of a folder whose index is not here from its parts' records.
- */
-static void add_part_sizes(struct buf *rows, struct bytes records)
-{
-	struct file_ref ref;
-
-	for (struct record r; record_next(&records, &r);) {
-		struct file_row *row = folder_row(rows, r.key);
-
-		if (row != NULL && row->unread &&
-		    file_ref_parse(r.data.at, r.data.n, &ref))
-			row->size += ref.size;
-	}
 }
 
 static void make_rows(struct buf *rows, struct value_client *c,
 		      struct bytes records, const struct options *o)
 {
-	struct msg_value_request q = { VALUE_LIST, text_of(FILE_PREFIX ">"),
-				       .live = true };
-	struct buf sorted = { 0 }, all = { 0 };
+	struct buf sorted = { 0 };
 	size_t n = values_sort(records, false, &sorted);
 	const struct record *v = (void *)sorted.data;
-	bool wants_parts = strstr(o->topics, "/@part") != NULL, unread = false;
+	bool wants_parts = strstr(o->topics, "/@part") != NULL;
 
 	for (size_t i = 0; i < n; i++) {
 		struct file_row row;
@@ -87,15 +68,9 @@ static void make_rows(struct buf *rows, struct value_client *c,
 		    (!wants_parts && folder_row(rows, v[i].key) != NULL))
 			continue;
 		row = describe(c, &v[i]);
-		unread |= row.unread;
 		buf_add(rows, &row, sizeof row);
 	}
-	if (unread && o->word_count > 0 &&
-	    value_client_call(c, q, &all).status == VALUE_OK)
-		records = bytes_of(&all);
-	add_part_sizes(rows, records);
 	rows->failed |= sorted.failed;
-	buf_free(&all);
 	buf_free(&sorted);
 }
 
