@@ -47,7 +47,8 @@ keys() {
 	} | awk -F'"' '
 	function limit(x) {
 		gsub(/MEMORY_MAX\(|[ *)]/, "", x)
-		sub(/SHORTEST/, "10ms", x); sub(/HOUR/, "1h", x); sub(/DAY/, "24h", x)
+		sub(/SHORTEST/, "10ms", x); sub(/SECOND/, "1s", x)
+		sub(/HOUR/, "1h", x); sub(/DAY/, "24h", x)
 		sub(/DECADE/, "87600h", x); sub(/MBGB/, "1048576G", x); sub(/B$/, "", x)
 		return (x ~ /^[KMG]$/ ? 1 : "") x
 	}
