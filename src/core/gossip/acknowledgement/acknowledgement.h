@@ -58,7 +58,7 @@ void handover_link_up(struct step *s, uint8_t slot, link_set outside);
 void handover_forget_link(struct step *s, uint8_t slot);
 void handover_on_have(struct step *s, uint8_t slot,
 		      const struct range_list *ranges);
-/* Tells a waiting link at once if no other link outside is left. */
+/* Tells a waiting link if the carrier is lost or slow. Call it before a Look. */
 void handover_replace_carrier(struct step *s, link_set outside);
 void handover_tick(struct step *s);
 int64_t handover_deadline(const struct step *s);

@@ -477,6 +477,39 @@ TEST(a_carrier_on_a_slow_line_gets_a_minute)
 	fixture_free(f);
 }
 
+TEST(a_slow_carrier_gets_one_more_beside_it_if_the_uplink_is_idle)
+{
+	static const struct {
+		int64_t least_ms, ping_ms; /* of the waiting links */
+		bool late;                 /* the carrier's Look */
+		link_set told;
+	} rows[] = { { 100, 100, true, 1 << 2 },
+		     { 100, 100, false, 0 },
+		     { 100, 300, true, 0 },
+		     { 300, 300, true, 0 } };
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct fixture *f = with_carrier(RELAYED);
+		struct link_state *l = f->node->n.links;
+		link_set told = 0;
+
+		link_to(f, 3);
+		l[OUTSIDE].uplink.least_ms = 100;
+		l[2].uplink.least_ms = l[3].uplink.least_ms = rows[i].least_ms;
+		for (int tick = 0; tick < 300; tick++) {
+			play(f, "2 has me1; 3 has me1");
+			told |= told_within(f, 100);
+			if (!rows[i].late)
+				hear_view(f, OUTSIDE, (uint64_t)tick / 20);
+			for (uint8_t k = 2; k <= 3; k++)
+				if (f->now == l[k].ping_ms + rows[i].ping_ms)
+					answer_ping(f, k);
+		}
+		assert_int_equal(told, rows[i].told);
+		fixture_free(f);
+	}
+}
+
 TEST(a_waiting_neighbor_is_kept_from_reporting_a_gap)
 {
 	struct fixture *f = with_carrier(RELAYED);
