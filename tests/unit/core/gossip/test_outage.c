@@ -541,12 +541,26 @@ TEST(a_large_backlog_of_another_machine_is_first_left_to_its_publisher)
 
 		lose_seeds(f);
 		play(f, "size 1000; 0 sends a1-%d", large ? 20 : 2);
+		f->node->n.links[INSIDE].info.id = other_run(0);
 		link_to(f, OUTSIDE);
 		assert_int_equal(first_told(f, OUTSIDE), !large);
 		assert_int_equal(told_within(f, 10000),
 				 large ? link_bit(OUTSIDE) : 0);
 		fixture_free(f);
 	}
+}
+
+TEST(the_backlog_of_a_machine_that_has_left_gets_one_carrier_at_once)
+{
+	struct fixture *f = daemon_of(RELAYED);
+
+	lose_seeds(f);
+	play(f, "size 1000; 0 sends a1-20");
+	link_to(f, OUTSIDE);
+	assert_int_equal(first_told(f, OUTSIDE), 1);
+	link_to(f, 2);
+	assert_int_equal(first_told(f, 2), 0);
+	fixture_free(f);
 }
 
 TEST(a_waiting_publisher_causes_no_second_copy)
