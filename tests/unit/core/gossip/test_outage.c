@@ -541,7 +541,8 @@ TEST(a_large_backlog_of_another_machine_is_first_left_to_its_publisher)
 
 		lose_seeds(f);
 		play(f, "size 1000; 0 sends a1-%d", large ? 20 : 2);
-		f->node->n.links[INSIDE].info.id = other_run(0);
+		f->node->n.links[INSIDE].info.id =
+			f->node->g.store.first->run->id;
 		link_to(f, OUTSIDE);
 		assert_int_equal(first_told(f, OUTSIDE), !large);
 		assert_int_equal(told_within(f, 10000),
