@@ -12,6 +12,7 @@
 struct batch_file {
 	struct blob *blob; /* NULL: it has left the batch */
 	struct base base;
+	int64_t taken_ms;
 	unsigned requests; /* outstanding */
 	bool named;        /* in a Get File */
 	bool refused;
@@ -23,7 +24,7 @@ struct file_batch {
 	int64_t began_ms, rtt_ms;
 	uint32_t writer;   /* see blob.writer; of the connection's first file */
 	bool has_company;  /* a direct machine was fetching that file too */
-	bool ending;       /* it takes no further files */
+	bool ending;       /* it sends no further requests */
 	unsigned credit;   /* see batching_credit */
 	unsigned lan_quota, lan_taken; /* files of LAN_BYTES or more */
 	struct batch_file files[BATCH_OPEN_MAX]; /* a ring */
