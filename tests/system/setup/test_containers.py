@@ -1,4 +1,4 @@
-"""The container of docs/maintenance.md, and state that belongs to another user."""
+"""The container of docs/containers.md, and state that belongs to another user."""
 
 import contextlib
 import json
@@ -13,7 +13,7 @@ import pytest
 from net import PEER, SEED, wait_until
 from value_host import ValueHost
 
-MANUAL = Path(__file__).parents[3] / "docs" / "maintenance.md"
+MANUAL = Path(__file__).parents[3] / "docs" / "containers.md"
 POD = {"KUBERNETES_SERVICE_HOST": "127.0.0.1"}
 
 
