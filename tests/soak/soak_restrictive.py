@@ -7,12 +7,13 @@ from pathlib import Path
 
 import hosts
 import pytest
+from merge_ini import merge
 from net import PEER, wait_until
 from routers import all_answer, shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
-PAGE = Path(__file__).parents[2] / "docs/operating.md"
+PAGE = Path(__file__).parents[2] / "docs/nat.md"
 METERED, FORGETFUL = "Metered links", "A NAT that forgets idle connections"
 IDLE_S = 110  # after the first metered ping, and before its timeout renews the connections
 
@@ -22,10 +23,11 @@ def changes(machine):
 
 
 def follow(heading, machine):
-    """Runs the commands of that section on a running machine."""
+    """Sets the keys of that section, and runs its commands, on a running machine."""
     section = re.search(rf"(?ms)^#+ {heading}\n(.*?)(^#|\Z)", PAGE.read_text())[1]
     commands = re.findall(r"(?m)^    # (.*)", section)
     assert commands
+    merge(machine.directory / "config.ini", "\n".join(re.findall(r"(?m)^    ([^#].*)", section)))
     processes = machine.process, getattr(machine, "seed", None)
     pids = " ".join(str(process.pid) for process in processes if process)
     script = "\n".join([f"systemctl() {{ kill -HUP {pids}; }}",

@@ -115,7 +115,7 @@ def test_nginx_dies(net, office, kind):  # noqa: F811
 
 def test_the_documented_server(net, office):  # noqa: F811
     page = (Path(__file__).parents[2] / "docs/queries.md").read_text()
-    command = re.search(r"-- (gunicorn .*)", page)[1].replace("/run/office/price.sock", "{}")
+    command = re.search(r"-- (gunicorn .*)", page)[1].replace("/run/app/price.sock", "{}")
     (net.directory / "price.py").write_text(examples("python", "queries")[0])
     server = serve(net, command.split(), office.path)
     assert Path(office.path).stat().st_mode & 0o666 == 0o666

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Follows "Read-only images" in docs/planning.md with two boards behind routers: shop17 has an
+# Follows "Read-only images" in docs/containers.md with two boards behind routers: shop17 has an
 # overlay in RAM, and shop18 a read-only root. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
@@ -19,8 +19,8 @@ build_image() {
 	create_behind_router "$1"
 	boot "$1"
 	install_package "$1" "$package"
-	on "$1" "$(documented planning 'Read-only images' 1)"
-	section planning 'Read-only images' | grep -E '^    (LABEL=|/)' >>"$WORK/$1/etc/fstab"
+	on "$1" "$(documented containers 'Read-only images' 1)"
+	section containers 'Read-only images' | grep -E '^    (LABEL=|/)' >>"$WORK/$1/etc/fstab"
 	on "$1" 'mkdir /partition; echo image >/etc/hostname; systemctl --quiet disable nginx
 		sed -i "s|LABEL=data */data *ext4 *|/partition /data none bind,x-systemd.requires=late.service,|" /etc/fstab
 		printf "%s\n" [Unit] DefaultDependencies=no [Service] Type=oneshot RemainAfterExit=yes \

@@ -17,7 +17,7 @@ set_up_a_shop() {
 
 # shop_reads OWNER: the page's commands, with this name in place of its example.
 shop_reads() {
-	as_ann "rm -f menu.pdf; $(recipe Reading owners | sed "s/^OFFICE=.*/OFFICE=$1/")
+	as_ann "rm -f menu.pdf; $(recipe Reading owners | sed "s/^OWNER=.*/OWNER=$1/")
 		grep -x genuine menu.pdf" shop17 && grep -q ^250 "$WORK/said"
 }
 

@@ -28,10 +28,12 @@ set_up_machines() {
 follow_the_page() {
 	local owner
 	owner=$(on office "$(documented owners 'Making an owner' 1)")
+	on office "$(merged library 'Running them as services' 1)"
 	on office "$(services 1)"
+	on shop17 "$(merged library 'Running them as services' 2)"
 	on shop17 "$(services 2 | sed "s/^OFFICE=.*/OFFICE=$owner/")"
 	on shop17 "$(services 3)" | tee "$WORK/said"
-	diff <(section library 'Running them as services' | sed -n 's/^    \([^# ]\)/\1/p') \
+	diff <(section library 'Running them as services' | sed -n '/^Sell /,$s/^    \([^# ]\)/\1/p') \
 		<(grep -E '^(sold|sale) ' "$WORK/said")
 }
 
@@ -146,7 +148,7 @@ change_prices() {
 
 back_up_the_office() {
 	on office "$(maintain 'Backup and restore' 1)"
-	on office 'tar -xOf seedpeer.tar.gz var/lib/seedpeer/peer-any/owner.key | cmp office.key'
+	on office 'tar -xOf seedpeer.tar.gz var/lib/seedpeer/peer-any/owner.key | cmp owner.key'
 	back_to_normal 'the backup'
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Follows "Restrictive networks" in docs/operating.md. shop17 can reach only port 443, and
+# Follows "Restrictive networks" in docs/nat.md. shop17 can reach only port 443, and
 # shop18 only the HTTP proxy on delta. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2154 # systemd.sh sets $package
 
@@ -29,10 +29,19 @@ join_shop() {
 }
 
 use_port_443() {
-	on_all "$(documented operating 'Only port 443' 1)"
+	on_all "$(saved nat 'Only port 443' 1 '>>/etc/nftables.conf')
+		$(documented nat 'Only port 443' 1)"
 	add_restricted_shop shop17 'tcp dport 443'
-	on shop17 "$(documented operating 'Only port 443' 2)"
+	on shop17 "$(saved nat 'Only port 443' 2 '>>/etc/nftables.conf')
+		$(documented nat 'Only port 443' 1)"
 	join_shop shop17
+}
+
+# forwarder: the commands for the first seed.
+forwarder() {
+	saved nat 'Only an HTTP proxy' 1 '>/etc/systemd/system/forward-15341.service'
+	saved nat 'Only an HTTP proxy' 2 '>>/etc/nftables.conf'
+	documented nat 'Only an HTTP proxy' 1
 }
 
 use_a_proxy() {
@@ -44,8 +53,7 @@ use_a_proxy() {
 	add_restricted_shop shop18 "ip daddr ${ADDRESSES[delta]} tcp dport 3128"
 	on shop18 "echo ${ADDRESSES[delta]} proxy.example.com >>/etc/hosts"
 	for n in 1 2 3; do
-		on shop18 "$(documented operating 'Only an HTTP proxy' 1 |
-			sed "1s/192.0.2.1 port=15341/192.0.2.$n port=1534$n/")"
+		on shop18 "$(forwarder | sed "s/192.0.2.1/192.0.2.$n/g; s/15341/1534$n/g")"
 	done
 	join_shop shop18
 }

@@ -31,13 +31,13 @@ install_till() {
 		systemctl --quiet enable --now till'
 }
 
-# use_credential HOST [LINES]: installs the drop-in of docs/security.md. By default it lacks the
-# last line, as in 0.7.0, so the agent has to restart the daemons.
+# use_credential HOST [KEYS]: installs the drop-in of docs/security.md. By default it lacks the
+# last key, as in 0.7.0, so the agent has to restart the daemons.
 use_credential() {
 	local folder
 	for folder in "$WORK/$1"/etc/systemd/system/seedpeer-{seed,peer}@.service.d; do
 		mkdir "$folder"
-		section security Keys | grep -A"${2-2}" -F '[Service]' >"$folder/key.conf"
+		shown security Keys 1 | awk -v n="${2-2}" '/^[A-Z]/ { keys++ } keys <= n' >"$folder/key.conf"
 	done
 }
 

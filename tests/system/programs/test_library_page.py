@@ -42,20 +42,21 @@ def test_the_c_program(net):
     assert block("c") in SOURCE.read_text()
     net.run("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", SOURCE, "-o", "price",
             f"-I{ROOT}/include", f"-L{BIN}/lib", "-lseedpeer", check=True)
-    printed = with_the_daemon(net, """./price office tea || echo status $?
+    printed = with_the_daemon(net, """./price alpha tea || echo status $?
         ./price &
         until [ -S price.sock ]; do sleep 0.05; done
-        ./price office tea""")
-    assert printed.split("\n") == ["office: ok ", "office: no-handler ", "status 1",
-                                   "office: ok ", "office: ok 250", ""]
+        ./price alpha tea""")
+    assert printed.split("\n") == ["alpha: ok ", "alpha: no-handler ", "status 1",
+                                   "alpha: ok ", "alpha: ok 250", ""]
 
 
 @pytest.mark.parametrize("name", ["office", "till"])
 def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
     unit = (SOURCE.parent / f"{name}.service").read_text()
-    commands = next(text for text in PAGE.split("\n\n") if f"enable --now {name}" in text)
-    settings = " ".join(f"'{line}'" for line in re.findall("^#   (.*)", unit, re.M))
-    first = re.findall("'.*?'", settings)[1]
+    blocks = [text for text in PAGE.split("\n\n") if text.startswith("    ")]
+    settings, commands = next(pair for pair in zip(blocks, blocks[1:])
+                              if f"enable --now {name}" in pair[1])
+    assert re.findall("^    (.*)", settings, re.M) == re.findall("^#   (.*)", unit, re.M)
     variable = re.search(r"^#(Environment=\w+)=", unit, re.M)[1]
     drop_ins = f"/etc/systemd/system/{name}.service.d"
     assert not re.search("^Environment", unit, re.M)
@@ -66,8 +67,6 @@ def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
         re.search("# (OFFICE=.+)", commands)[1],
         f"mkdir -p {drop_ins}",
         rf"""printf '%s\n' '[Service]' "{variable}=$OFFICE" >{drop_ins}/owner.conf""",
-        f"grep -qx {first} /etc/seedpeer/config.ini || "
-        rf"printf '%s\n' {settings} >>/etc/seedpeer/config.ini",
         "systemctl reload seedpeer-peer@any",
         f"systemctl enable --now {name}"]
 

@@ -18,6 +18,13 @@ def prose(page):
     return FENCED.sub("", page.read_text(encoding="utf-8"))
 
 
+def code_lines(page):
+    lines = re.findall(r"(?m)^    .*", prose(page))
+    for block in FENCED.findall(page.read_text(encoding="utf-8")):
+        lines += block.splitlines()[1:-1]
+    return lines
+
+
 def sections(page):
     """Maps the anchors that GitHub derives from the headings to their text, with subsections."""
     text, found = prose(page).lower(), {}
@@ -78,11 +85,35 @@ def test_a_term_that_has_moved_is_detected(tmp_path):
     assert list(moved_terms(page)) == ["complete (b.md#old)"]
 
 
-def test_a_recipe_appends_to_the_configuration_only_once():
-    """A second run would repeat a key, which is an error."""
-    lines = [line for page in USER_PAGES for line in re.findall(r".*>> *\S*\.ini\b", prose(page))]
-    guarded = re.compile(r"# grep -qx ('.*?') (\S+) \|\| printf .*\1.* >>\2$")
-    assert lines and not [line for line in lines if not guarded.search(line)]
+def test_no_recipe_edits_the_configuration_with_a_command():
+    """An appended key may be in the file already, which is an error, and sed may not find it."""
+    edit = re.compile(r"(?:>> *|tee -a |sed -\w*i .* )\S*\.ini\b")
+    for line in "echo a >>/etc/config.ini", "tee -a config.ini", "sed -Ei s/a/b/ config.ini":
+        assert edit.search(line)
+    assert not [line for page in USER_PAGES for line in code_lines(page) if edit.search(line)]
+
+
+def test_the_lines_of_recipes_are_short_enough_to_read():
+    long = [f"{page.name}: {line}" for page in [ROOT / "README.md", *USER_PAGES]
+            for line in code_lines(page) if len(line) > 150]
+    assert not long, "\n".join(long)
+
+
+def test_indented_and_fenced_lines_are_code(tmp_path):
+    page = tmp_path / "a.md"
+    page.write_text("Text\n\n    a\n\n```sh\nb\n```\n* An item\n  goes on.\n")
+    assert code_lines(page) == ["    a", "b"]
+
+
+def test_the_systemd_scenarios_name_sections_that_exist():
+    """They run only in a soak, so a moved section would otherwise be noticed late."""
+    lookup = re.compile(r"\b(?:section|documented|shown|saved|merged) ([a-z]+) ('.*?'|[A-Z]\w+)")
+    scripts = [ROOT / "scripts/systemd.sh", *ROOT.glob("tests/soak/containers/*.sh")]
+    named = {(page, heading.strip("'")) for script in scripts
+             for page, heading in lookup.findall(script.read_text())}
+    assert ("operating", "Three machines") in named
+    assert not [(page, heading) for page, heading in named
+                if not re.search(f"(?m)^#+ {heading}$", prose(ROOT / f"docs/{page}.md"))]
 
 
 def test_the_pages_for_users_have_the_names_of_the_package():

@@ -1,5 +1,5 @@
 /* The traffic of an idle network, with the default settings and with the recipe
- * for metered links in docs/operating.md. */
+ * for metered links in docs/nat.md. */
 #include "scenario.h"
 
 #include "core/node_parts.h"
@@ -7,11 +7,11 @@
 #define MINUTE_MS INT64_C(60000)
 #define HOUR_MS (60 * MINUTE_MS)
 
-/* Returns the options for the settings that the page quotes for printf. */
+/* Returns the options for the settings that the page shows. */
 static const char *recipe(void)
 {
 	static char options[512];
-	FILE *page = fopen("docs/operating.md", "r");
+	FILE *page = fopen("docs/nat.md", "r");
 	char line[512], section[32] = "", key[32], value[32];
 	int n = 0;
 
@@ -19,15 +19,13 @@ static const char *recipe(void)
 	do
 		assert_non_null(fgets(line, sizeof line, page));
 	while (strcmp(line, "## Metered links\n") != 0);
-	while (fgets(line, sizeof line, page) != NULL && line[0] != '#')
-		for (char *at = line; (at = strstr(at, " '")) != NULL; at++)
-			if (sscanf(at, " '[%31[a-z]]", section) != 1 &&
-			    *section != '\0' &&
-			    sscanf(at, " '%31[a-z_] = %31[^']", key, value) ==
-				    2)
-				n += snprintf(
-					options + n, sizeof options - (size_t)n,
-					" --set %s.%s=%s", section, key, value);
+	while (fgets(line, sizeof line, page) != NULL && line[0] != '#') {
+		if (sscanf(line, "%*[ ][%31[a-z]]", section) == 1)
+			continue;
+		if (sscanf(line, "%*[ ]%31[a-z_] = %31s", key, value) == 2)
+			n += snprintf(options + n, sizeof options - (size_t)n,
+				      " --set %s.%s=%s", section, key, value);
+	}
 	assert_int_equal(fclose(page), 0);
 	return options;
 }
