@@ -4,7 +4,7 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
-#include "engine/member/query.h"
+#include "engine/member/answer/query.h"
 #include "peer/cmd/query.h"
 #include "engine/query/round.h"
 #include "engine/roster/census.h"
