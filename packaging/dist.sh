@@ -23,8 +23,8 @@ if [ -e .git ] && command -v git >/dev/null; then
 	time=$(git log -1 --format=%ct)
 else
 	files() {
-		find . \( -path ./.git -o -path ./bin -o -path ./build -o -name __pycache__ -o \
-			-name .pytest_cache \) -prune -o ! -type d -printf '%P\0'
+		find . \( -path ./.git -o -path ./.cache -o -path ./bin -o -path ./build -o \
+			-name __pycache__ -o -name .pytest_cache \) -prune -o ! -type d -printf '%P\0'
 	}
 	time=$(stat -c %Y CHANGELOG.md)
 fi
