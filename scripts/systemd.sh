@@ -23,7 +23,7 @@
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
 #   images       an overlay in RAM and a read-only root: five boots, pushes, a new key
-#   libraries    one push upgrades all packages of 0.10.0, a bad one is restored, and back
+#   libraries    one push upgrades all packages of 0.11.0, and back, with its target and today's
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -386,8 +386,13 @@ recipe() {
 
 follow() { as_ann "$(recipe "$1")" "${@:2}"; }
 
+copy_upgrade_target() { as_ann "cat >upgrade.target <<<$(printf %q "$(<packaging/deploy/upgrade.target)")"; }
+
 # upgrade_with SOURCE: follows the manual's upgrade with this file or folder.
-upgrade_with() { as_ann "$(recipe 'Upgrading Seed and Peer' | sed "s,build/packages/,$1,")"; }
+upgrade_with() {
+	copy_upgrade_target
+	as_ann "$(recipe 'Upgrading Seed and Peer' | sed "s,packaging/deploy/,,; s,build/packages/,$1,")"
+}
 
 push() { as_ann "seedpeer-deploy push $* --sign .ssh/id_ed25519"; }
 
@@ -489,7 +494,7 @@ deploy_small_files() {
 	follow 'SSH keys'
 	follow Sudoers
 	follow 'A setting that differs by machine'
-	fails_with 'prepare: .*not a public key' push keys.target shops
+	fails_with 'prepare: .*not a public key' push keys.target locations
 	fails_with 'prepare: .*syntax error' push sudoers.target keys.pub
 	on_all 'runuser -u ann -- sudo -n systemctl reload nginx; ! ls -d /etc/sudoers.d/.seed*'
 	push keys.target authorized_keys
@@ -567,7 +572,7 @@ check_recipes() {
 		stat -c %a /etc/nginx/conf.d/key.pem | grep -x 600
 		grep -q " spare$" .ssh/authorized_keys; [ ! -e /etc/sudoers.d/operators ]
 		! grep -rl "PRIVATE KEY" /var/lib/seedpeer*'
-	on gamma "$(runs 1.4); grep -x SHOP=23 /etc/default/shop"
+	on gamma "$(runs 1.4); grep -x LOCATION=23 /etc/default/location"
 	on delta "$(runs 1.4); sha256sum </opt/app/data | grep '$(as_ann 'sha256sum <app-1.4/data')'"
 }
 
@@ -624,7 +629,7 @@ reboot_during_a_release() {
 
 # reach_the_start_limit: without reset-failed, the operator learns that the service is down.
 reach_the_start_limit() {
-	as_ann 'sed -i "/^reload/s/=.*;/=/; /^timeout/s/20/5/" app.target'
+	as_ann 'sed -i "/^reload/s/=.*/= systemctl restart app/; /^timeout/s/20/5/" app.target'
 	push app.target app-1.5 --machine gamma
 	fails_with 'NOT restored' push app.target app-1.6 --machine gamma
 }

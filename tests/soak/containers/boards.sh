@@ -43,7 +43,7 @@ harms_nothing() {
 push_wrong_packages() {
 	local board=$1
 	offer_later "$package" +1
-	write_files 'Upgrading Seed and Peer'
+	copy_upgrade_target
 	harms_nothing 'prepare: .*_i386.deb' packages
 	harms_nothing 'reload: .*cannot run here' 'packages/seedpeer_*_amd64.deb'
 	offer_later "$board" +1

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Upgrades machines that have 0.10.0 and the upgrade target of its manual. alpha has only the
-# programs, and beta also has the library and the Python module. Sourced by scripts/systemd.sh.
+# Upgrades machines that have 0.11.0, with its target and with today's. alpha has only the
+# programs, and beta has all four packages. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
 # offer_release FOLDER PACKAGE: ann gets that package, and the three that were built with it.
@@ -18,7 +18,7 @@ has_packages() {
 # all_have VERSION: so do the running programs, and the library that Python loads.
 all_have() {
 	has_packages alpha "$1" seedpeer
-	has_packages beta "$1" libseedpeer0 python3-seedpeer seedpeer
+	has_packages beta "$1" libseedpeer-dev libseedpeer0 python3-seedpeer seedpeer
 	eventually has_version alpha "$1" deploy peer@any
 	eventually has_version beta "$1" deploy peer@any
 	on beta "python3 - $1 <<-'END'
@@ -32,55 +32,84 @@ all_have() {
 	eventually on alpha "seedpeer-peer get release | grep -x $1"
 }
 
+# provide_headers HOST: an empty package stands in for those that libseedpeer-dev depends on.
+provide_headers() {
+	on "$1" 'mkdir -p headers/DEBIAN
+		printf "%s\n" "Package: headers" "Version: 1" "Architecture: all" "Maintainer: nobody" \
+			"Provides: libcjson-dev, libinih-dev, libsodium-dev" "Description: empty" >headers/DEBIAN/control
+		dpkg-deb -b headers; dpkg -i headers.deb'
+}
+
 set_up_libraries() {
 	local old
-	old=$(released_package 0.10.0)
+	old=$(released_package 0.11.0)
 	new_machines alpha beta
 	install_package alpha "$old"
 	install_package beta "$old"
-	cp "$WORK"/{libseedpeer0,python3-seedpeer}_0.10.0_*.deb "$WORK/beta/root"
+	cp "$WORK"/{libseedpeer0,libseedpeer-dev,python3-seedpeer}_0.11.0_*.deb "$WORK/beta/root"
+	provide_headers beta
 	on beta 'dpkg -i ./?*seedpeer*.deb'
 	on alpha 'seedpeer-peer init alpha; ssh beta seedpeer-peer join - </etc/seedpeer/join'
 	set_up_agents
 	offer_release old "$old"
 	offer_release new "$package"
-	cp "$old" "$WORK/alpha/home/ann/seedpeer.deb"
-	as_ann "$(cd "$(scripts/released.sh 0.10.0)" && recipe 'Upgrading Seed and Peer')"
-	on_all 'test -f /opt/seedpeer.deb'
-	all_have 0.10.0
+	all_have 0.11.0
 }
 
-# restore_by_the_earlier_target: the first push with today's target has a daemon that fails.
-restore_by_the_earlier_target() {
-	write_files 'Upgrading Seed and Peer'
+# upgrade_as_released SOURCE: follows the manual of 0.11.0.
+upgrade_as_released() {
+	as_ann "$(cd "$(scripts/released.sh 0.11.0)" && recipe 'Upgrading Seed and Peer' | sed "s,build/packages/,$1,")"
+}
+
+# up_and_back COMMAND...: it pushes the folder that is appended to it.
+up_and_back() {
+	timed "$*: the upgrade" "$@" new
+	all_have "$version"
+	timed "$*: going back" "$@" old
+	all_have 0.11.0
+}
+
+# push_a_lone_package: it suits only the machine without the library.
+push_a_lone_package() {
+	fails_with 'prepare: .*libseedpeer0_' push upgrade.target 'new/seedpeer_*' --machine beta
+	push upgrade.target 'new/seedpeer_*' --machine alpha
+	eventually has_version alpha "$version" deploy peer@any
+	push upgrade.target 'old/seedpeer_*' --machine alpha
+	all_have 0.11.0
+}
+
+# offer_a_bad_release: its daemon fails. A short timeout saves waiting for it.
+offer_a_bad_release() {
 	as_ann 'cp -r new bad; deb=$(echo bad/seedpeer_*); dpkg-deb -R $deb unpacked
 		cp /bin/false unpacked/usr/bin/seedpeer-peer
 		dpkg-deb --root-owner-group -Zgzip -b unpacked $deb
 		mkdir short; { cat upgrade.target; echo "timeout = 20"; } >short/upgrade.target'
+}
+
+# restore_by_the_earlier_target: today's target fails, so the steps of the installed one run.
+restore_by_the_earlier_target() {
 	rejected 'health: .*; restored' short/upgrade.target bad --machine alpha
-	all_have 0.10.0
+	all_have 0.11.0
 }
 
 restore_all_packages() {
 	on beta ': >/var/log/dpkg.log'
 	rejected 'health: .*; restored' short/upgrade.target bad --machine beta
 	on beta "grep ' installed libseedpeer0.* $version' /var/log/dpkg.log"
-	all_have 0.10.0
+	all_have 0.11.0
 }
 
 libraries() {
 	local version
 	version=$(dpkg-deb -f "$package" Version)
 	set_up_libraries
-	restore_by_the_earlier_target
-	timed 'the upgrade' upgrade_with new
-	all_have "$version"
-	fails_with 'prepare: .*libseedpeer0_' push upgrade.target seedpeer.deb --machine beta
-	all_have "$version"
-	timed 'going back' upgrade_with old
-	all_have 0.10.0
+	up_and_back upgrade_with
+	offer_a_bad_release
 	restore_all_packages
-	timed 'the second upgrade' upgrade_with new
+	push_a_lone_package
+	up_and_back upgrade_as_released
+	restore_by_the_earlier_target
+	timed 'the last upgrade' upgrade_with new
 	all_have "$version"
 	eventually as_ann 'seedpeer-deploy check'
 }

@@ -4,8 +4,8 @@
 # service itself is asked. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016 # the shells in the containers expand them
 
-# write_files HEADING: follows the recipe without pushing.
-write_files() { as_ann "$(recipe "$1" | grep -v '^seedpeer-deploy ')"; }
+# write_files HEADING: follows the recipe, but pushes only the scripts for its steps.
+write_files() { as_ann "$(recipe "$1" | sed '/^seedpeer-deploy /{/\.sh --sign/!d}')"; }
 
 # rejected PATTERN TARGET SOURCE: the push fails with this error, and its rollback does not.
 rejected() {
@@ -156,22 +156,22 @@ replace_the_old_ca_recipe() {
 	trusts two
 }
 
-shop_is() { prints "$1" 'systemd-run -qP -p EnvironmentFile=-/etc/default/shop env | sed -n s/^SHOP=//p'; }
+location_is() { prints "$1" 'systemd-run -qP -p EnvironmentFile=-/etc/default/location env | sed -n s/^LOCATION=//p'; }
 
 setting_recipe() {
 	write_files 'A setting that differs by machine'
-	as_ann 'grep -v alpha shops >others'
-	rejected prepare: shop.target others
-	shop_is ''
+	as_ann 'grep -v alpha locations >others'
+	rejected prepare: location.target others
+	location_is ''
 	follow 'A setting that differs by machine'
-	shop_is 17
-	as_ann 'sed -i s/17/19/ shops'
-	push shop.target shops
-	shop_is 19
-	rejected prepare: shop.target others
-	shop_is 19
-	push shop.target --remove
-	shop_is ''
+	location_is 17
+	as_ann 'sed -i s/17/19/ locations'
+	push location.target locations
+	location_is 19
+	rejected prepare: location.target others
+	location_is 19
+	push location.target --remove
+	location_is ''
 }
 
 app_is_gone() {

@@ -4,8 +4,8 @@
 # Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
-# remote HEADING: the page's commands, with the time of the loss.
-remote() { recipe "$1" remote | sed "s/2026-12-20T18:00Z/${loss-}/"; }
+# remote HEADING: the page's commands, with the time of the loss and our host names.
+remote() { recipe "$1" remote | sed "s/2026-12-20T18:00Z/${loss-}/; s/edge/shop/g"; }
 
 # timed WHAT COMMAND...
 timed() {

@@ -61,46 +61,46 @@ def test_every_recipe_has_a_test():
 
 def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
     exclude, undo, laptop, rekey, retire = LOST
-    ann = Operator(net, monkeypatch, "alpha", "shop17", "shop18")
-    alpha, shop17, shop18 = ann.site.hosts
+    ann = Operator(net, monkeypatch, "alpha", "edge17", "edge18")
+    alpha, edge17, edge18 = ann.site.hosts
     thief = ann.site.add("thief")
     loss = {"2026-12-20T18:00Z": next_second()}
     for heading in exclude, laptop, retire:
-        assert re.search("^shop17 +excluded", ann.follow(heading, loss), re.M)
-        assert alpha.key() == shop18.key() != shop17.key()
-        ann.follow(undo, {**loss, "=KEY": f"={ann.site.machines()['shop17']['key']}"}, None)
-        ann.site.wait_applied(alpha, shop17, shop18)
-        assert alpha.key() == shop17.key()
+        assert re.search("^edge17 +excluded", ann.follow(heading, loss), re.M)
+        assert alpha.key() == edge18.key() != edge17.key()
+        ann.follow(undo, {**loss, "=KEY": f"={ann.site.machines()['edge17']['key']}"}, None)
+        ann.site.wait_applied(alpha, edge17, edge18)
+        assert alpha.key() == edge17.key()
     thief.write("key", alpha.file("key"))
     thief.boot()
     ann.site.wait_applied()
     ann.follow(rekey, loss, 2)
     assert alpha.key() == thief.key()
     ann.follow(rekey, {**loss, "--sign": "--force --sign"})
-    assert alpha.key() == shop17.key() == shop18.key() != thief.key()
+    assert alpha.key() == edge17.key() == edge18.key() != thief.key()
 
 
 def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
     seeds, settings, command = DEPLOYED
-    ann = Operator(net, monkeypatch, "shop18")
-    shop = ann.site.first
-    before = shop.file("config.ini")
+    ann = Operator(net, monkeypatch, "edge18")
+    edge = ann.site.first
+    before = edge.file("config.ini")
     ann.follow(settings)
-    assert "\ntags = role=shop\n" in ann.type("seedpeer-peer print-config")
+    assert "\ntags = role=edge\n" in ann.type("seedpeer-peer print-config")
     ann.type("cp -r settings typo; sed -i s/^data/dato/ typo/10-all.ini")
     assert re.search("10-all.ini:4: unknown key .dato.*; restored",
                      ann.type("seedpeer-deploy push settings.target typo/ --sign ann", 1))
     ann.follow(settings)
-    assert shop.file("config.ini") == before
+    assert edge.file("config.ini") == before
     ann.type("seedpeer-peer put banner sale --applied")
-    assert shop.file("banner") == "sale"
+    assert edge.file("banner") == "sale"
 
     addresses = {name: f"{net.host}:{free_port(net.host)}" for name in ("beta", "gamma", "delta")}
     names = {"alpha": net.seeds[0], **addresses}
     failed = ann.follow(seeds, {**names, "= seedpeer-peer list": "= false\ntimeout = 5"}, None)
-    assert "; restored" in failed and addresses["delta"] not in shop.file("config.ini")
+    assert "; restored" in failed and addresses["delta"] not in edge.file("config.ini")
     ann.follow(seeds, names)
-    assert [name for name in addresses if addresses[name] in shop.file("config.ini")] == [
+    assert [name for name in addresses if addresses[name] in edge.file("config.ini")] == [
         "beta", "delta"]
 
     assert "Mounted on" in ann.follow(command)
