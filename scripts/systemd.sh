@@ -44,6 +44,7 @@ umask 022
 . tests/soak/containers/images.sh
 . tests/soak/containers/libraries.sh
 . tests/soak/containers/lifeline.sh
+. tests/soak/containers/manual.sh
 . tests/soak/containers/owners.sh
 . tests/soak/containers/programs.sh
 . tests/soak/containers/recipes.sh
@@ -208,8 +209,6 @@ try_queries() {
 	on alpha 'seedpeer-peer --query server --all --expect 3; sleep 2'
 	on_all 'pgrep -xf "sleep 600"'
 }
-
-rollout() { documented operating 'Rolling out a value' "$1"; }
 
 # took VERSION: the command that finds the output of the rollout's hook.
 took() { echo "grep -r 'hook value: .*version $1' /var/log/seedpeer"; }
@@ -656,6 +655,7 @@ read_as_a_user() {
 
 restart_one_by_one() {
 	on_all "$(documented queries 'A rolling restart' 1); cp /run/nginx.pid before"
+	on_all "$(merged queries 'A rolling restart' 1)"
 	on_all "$(documented queries 'A rolling restart' 2)"
 	eventually on alpha "$(documented queries 'A rolling restart' 3)"
 	on_all 'systemctl is-active nginx; ! cmp -s /run/nginx.pid before'
