@@ -34,6 +34,7 @@
 #   figures     the simulator's figures in docs/results.md, measured again
 #   coverage    which lines and branches the quick tests reach
 #   systemd     the manual's setup, rollouts, monitoring and maintenance, in containers
+#   podman      the Containerfile, the compose file and their manual; needs root
 #   platforms   i386; arm64 and armhf under qemu; musl; needs root and x86-64
 #   fresh       the two commands and the package on a fresh Debian machine
 #
@@ -44,7 +45,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture faults fuzzing
-	senders sales values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd platforms fresh)
+	senders sales values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -292,6 +293,11 @@ figures() {
 coverage() { stage 'coverage' run scripts/coverage.sh; }
 systemd() { stage 'machines with systemd' run scripts/systemd.sh; }
 fresh() { stage 'a fresh machine' run scripts/fresh.sh; }
+
+podman() {
+	stage 'what Podman needs' run scripts/deps.sh --podman
+	stage 'containers from the shipped files' run scripts/podman.sh
+}
 
 platforms() {
 	local arch make=(make -s -j"$(nproc)" 'CFLAGS=-O0 -pipe' PURE_CFLAGS=-O1 WERROR=1)

@@ -14,6 +14,7 @@ from net import PEER, SEED, wait_until
 from value_host import ValueHost
 
 MANUAL = Path(__file__).parents[3] / "docs" / "containers.md"
+SHIPPED = MANUAL.parents[1] / "packaging" / "container"
 POD = {"KUBERNETES_SERVICE_HOST": "127.0.0.1"}
 
 
@@ -68,22 +69,42 @@ def test_state_of_another_user_needs_chown(net):
     assert "specify a new directory" in refusal()
 
 
+def instructions(word):
+    return re.findall(rf"^{word} (.*)", (SHIPPED / "Containerfile").read_text(), re.M)
+
+
+def image_command():
+    return json.loads(*instructions("CMD"))
+
+
+def image_environment(volume):
+    """Its paths are relative to the test's directory."""
+    return dict(line.replace("/data/", volume).replace("/run/secrets/", "").split("=")
+                for line in instructions("ENV"))
+
+
+def test_the_manual_has_the_settings_the_command_and_the_user_of_the_image():
+    manual = MANUAL.read_text()
+    assert "".join(f"    {line}\n" for line in instructions("ENV")).join("\n\n") in manual
+    assert f"`{' '.join(image_command())}`" in manual
+    user = instructions("USER")[0].partition(":")[0]
+    assert set(re.findall(r"--secret (\S+)", manual)) == {f"key,uid={user},mode=0400"}
+
+
 @pytest.fixture
 def network(net):
     if reason := hosts.why_not():
         pytest.skip(reason)
-    with hosts.Hosts(2) as created, contextlib.closing(net):
+    with hosts.Hosts(4) as created, contextlib.closing(net):
         yield created
 
 
 @pytest.mark.hosts
 def test_doctor_checks_the_address_that_the_daemon_got_as_an_option(network, net):
     net.set_key(noise.make_key())
-    recipe = MANUAL.read_text().partition("## Containers")[2].partition("\n## ")[0]
-    env = {name: value.replace("/data/", "").replace("/run/secrets/", "")
-           for name, value in re.findall(r"^    (SEEDPEER_\w+)=(\S+)$", recipe, re.M)}
+    env = image_environment("")
     env |= {f"SEEDPEER_SEEDS_NODE{n}": f"{network.address(0)}:{5344 + n}" for n in (1, 2, 3)}
-    options = re.search(r"`seedpeer-peer (.*?)`", recipe)[1].split()
+    options = image_command()[1:]
 
     def wrong(*more):
         done = net.run(*network.prefix(1), PEER, "-c", "/dev/null", "doctor", "--json", *more,
@@ -100,3 +121,22 @@ def test_doctor_checks_the_address_that_the_daemon_got_as_an_option(network, net
     assert wrong() == (10, ["seed node3"])
     assert daemon.ends() == 0
     assert wrong() == (10, ["seed node1", "seed node2", "seed node3"])
+
+
+@pytest.mark.hosts
+def test_the_services_of_the_compose_file_form_a_network(network, net):
+    """As processes; scripts/podman.sh runs them in containers."""
+    net.set_key(noise.make_key())
+    compose = (SHIPPED / "compose.yaml").read_text()
+    variable, port = re.search(r"(SEEDPEER_SEEDS_\w+): seed:(\d+)", compose).groups()
+    seeds = {variable: f"{network.address(0)}:{port}"}
+    options = re.search(r"command: seedpeer-seed (.*)", compose)[1].split()
+    net.start([*network.prefix(0), SEED, "-c", "/dev/null", *options], "seed",
+              env=image_environment("seed-") | seeds)
+    for host, (variable, name) in enumerate(re.findall(r"(SEEDPEER_PEER_\w+): (\w+)", compose), 1):
+        peer = [*network.prefix(host), PEER, "-c", "/dev/null"]
+        env = image_environment(f"{name}-") | seeds | {variable: name}
+        net.start([*peer, *image_command()[1:]], name, env=env)
+    put, doctor = re.findall(r"compose exec .* seedpeer-peer (.*)", MANUAL.read_text())
+    wait_until(lambda: b"3 of 3 members confirmed" in net.run(*peer, *put.split(), env=env).stderr)
+    wait_until(lambda: net.run(*peer, doctor, env=env).returncode == 0)
