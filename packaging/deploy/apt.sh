@@ -34,6 +34,7 @@ upgrade() {
 }
 
 # The service gets the two functions as text, because `run` deletes this file.
+# Write $name in them without braces, or systemd replaces it.
 # The variables keep debconf from asking questions, and needrestart from restarting services.
 run_as_service() {
 	local status
