@@ -12,6 +12,8 @@ def test_its_commands_find_the_headers_of_the_product_and_of_the_tests(tmp_path)
     top.mkdir()
     for name in "Makefile", "include", "src", "tests":
         subprocess.run(["cp", "-Rs", ROOT / name, top], check=True)
+    (top / "tests/unit/.#test_unsaved.c").symlink_to("the lock of Emacs")
+    (top / "tests/unit/helper (copy).c").touch()
     compile_nothing = ["-obin/seed", "-obin/peer", "-obin/deploy", "-olibrary"]
     subprocess.run(["make", "-sC", top, *compile_nothing, "BIN=bin", "BUILD=build"],
                    check=True, env=environment())
