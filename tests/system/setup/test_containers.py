@@ -91,6 +91,19 @@ def test_the_manual_has_the_settings_the_command_and_the_user_of_the_image():
     assert set(re.findall(r"--secret (\S+)", manual)) == {f"key,uid={user},mode=0400"}
 
 
+def test_the_image_drops_the_example_seeds_after_it_installs_the_package():
+    assert re.search(r"apt-get install .*\n && rm .* /etc/seedpeer/config\.ini ",
+                     (SHIPPED / "Containerfile").read_text())
+
+
+def test_each_service_has_a_volume_of_its_own():
+    compose = (SHIPPED / "compose.yaml").read_text()
+    services = re.findall(r"^  (\w+):\n    <<: \*common$", compose, re.M)
+    assert len(services) == 4
+    assert re.findall(rf'"(\w+):{instructions("VOLUME")[0]}"', compose) == services
+    assert re.findall(r"^  (\w+): {}$", compose, re.M) == services
+
+
 @pytest.fixture
 def network(net):
     if reason := hosts.why_not():
