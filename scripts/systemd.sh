@@ -240,11 +240,11 @@ metric() { echo "curl -fsS http://127.0.0.1:9464/metrics | grep -E '^$1'"; }
 serve_metrics() {
 	local name names
 	on_all "$(documented monitoring Prometheus 1)"
-	names=$(section monitoring Prometheus | grep '^|' | grep -oE 'seedpeer_\w+(\{[^}]*\})?')
+	names=$(grep -oP 'seedpeer_(?!deploy_|machine_)\w+' docs/examples/alerts.yml | sort -u)
 	for name in $names; do
 		# A new store has too little traffic for an estimate.
 		[ "$name" != seedpeer_store_window_seconds ] || continue
-		eventually on alpha "$(metric "${name//[\{\}]/.}[ {]")"
+		eventually on alpha "$(metric "${name}[ {]")"
 	done
 	on alpha "$(documented monitoring 'See the network' 1)
 		curl -fsS http://127.0.0.1:9464/ >page"
