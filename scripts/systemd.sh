@@ -613,7 +613,7 @@ leave_a_daemon_running() {
 	push daemon.target keys.pub
 	on_all 'systemctl restart seedpeer-deploy; systemctl kill -s KILL --kill-who main seedpeer-deploy'
 	eventually on_all 'systemctl show -P NRestarts seedpeer-deploy | grep -x 1'
-	eventually on_all 'pgrep -cx seedpeer-deploy | grep -x 3; pgrep -xf "sleep 600"'
+	eventually on_all 'pgrep -cx seedpeer-deploy | grep -x 5; pgrep -xf "sleep 600"'
 }
 
 # reboot_during_a_release: steps that fail because the machine shuts down are not final.
