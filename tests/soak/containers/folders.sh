@@ -71,7 +71,7 @@ folders() {
 	eventually on_all 'seedpeer-peer query ping --all --expect 3'
 	publish_folder "echo 3 >index.html; $film" beta
 
-	as_ann 'seedpeer-peer delete file~media --confirm --all' shop17
+	as_ann 'seedpeer-peer delete --mirror media --confirm --all' shop17
 	on_all 'ls -A /var/lib/seedpeer/peer-any/files | diff /dev/null -'
 	serves_folder alpha beta
 }
