@@ -18,7 +18,11 @@ def test_hangs():
 LATE = """import time
 from execnet.gateway_base import WorkerPool
 perform = WorkerPool._perform_spawn
-WorkerPool._perform_spawn = lambda *task: (perform(*task), time.sleep(0.3))
+def perform_late(pool, task):
+    perform(pool, task)
+    if pool._primary_thread_task_ready:  # only a worker's pool for tasks has that thread
+        time.sleep(0.3)
+WorkerPool._perform_spawn = perform_late
 """
 IN_A_THREAD = """import pytest, threading
 threading.Thread(target=pytest.main, args=[["-sv"]]).start()
