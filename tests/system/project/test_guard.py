@@ -18,11 +18,7 @@ def test_hangs():
 LATE = """import time
 from execnet.gateway_base import WorkerPool
 perform = WorkerPool._perform_spawn
-def perform_late(pool, task):
-    perform(pool, task)
-    if pool._primary_thread_task_ready:  # only a worker's pool for tasks has that thread
-        time.sleep(0.3)
-WorkerPool._perform_spawn = perform_late
+WorkerPool._perform_spawn = lambda *task: (perform(*task), time.sleep(0.3))
 """
 IN_A_THREAD = """import pytest, threading
 threading.Thread(target=pytest.main, args=[["-sv"]]).start()
@@ -35,7 +31,7 @@ def run_tests(net, *arguments):
     (net.directory / "test_two.py").write_text(TESTS)
     return net.run(sys.executable, *arguments, env={
         "PYTHONPATH": ":".join(map(str, [net.directory, *ROOT.glob("tests/support/*")])),
-        "PYTEST_ADDOPTS": "",
+        "PYTEST_ADDOPTS": "--basetemp=scratch",  # or it deletes the large folders of earlier runs
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
 
 
