@@ -129,6 +129,22 @@ def test_every_key_takes_the_values_it_took(net, releases):
     assert len(tried) > 3 * len(defaults)
 
 
+@since("0.11.0")
+@PROGRAMS
+def test_a_release_accepts_a_printed_file_that_uses_nothing_new(net, releases, program):
+    net.set_up(1)
+    net.config.write_bytes(releases.run(NEW, program, "--print-config").stdout)
+    done = releases.run(OLD, program, "--check")
+    assert done.returncode == 0, done.stderr.decode()
+
+
+@pytest.mark.parametrize("key", ["hooks.message_retry_for", "http.survey"])
+def test_a_printed_file_keeps_a_new_key_that_is_used(net, key):
+    net.set_up(1)
+    net.config.write_bytes(net.run(PEER, "--set", f"{key}=5m", "print-config").stdout)
+    assert told(net.run(PEER, "print-config"))[key] == "5m"
+
+
 @since("0.5.0")
 def test_no_new_key_stops_a_released_library(net, releases, released):
     """A program may carry its own library and read the daemon's file. If this fails for a new key,
