@@ -75,7 +75,8 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 		if (m->not_found.has_id)
 			put_id(out, &m->not_found.id, "");
 		else
-			put_ranges(out, &m->not_found.ranges, "", "");
+			put_ranges(out, &m->not_found.ranges,
+				   m->not_found.cut_off ? " cut off" : "", "");
 		break;
 	case MSG_GRAFT:
 	case MSG_PRUNE:
