@@ -215,6 +215,7 @@ TEST(keeps_nothing_of_those_that_left)
 	for (int i = 0; i < 100; i++) {
 		hang_up(&f, dial_as(&f, i % 2 ? 'i' : 'b'));
 		EVENTUALLY(server_stats(f.server).connections == 0);
+		EVENTUALLY(others_sleep()); /* its thread is back in the pool */
 	}
 	assert_int_equal(fd_count(), fds);
 	assert_true(thread_count() <= threads + 2);
@@ -400,13 +401,14 @@ TEST(a_crowd_of_the_silent_never_shuts_the_door)
 
 		dial(&f);
 		most = more > most ? more : most;
+		/* 8 places, and 4 that are leaving */
+		assert_in_range(server_stats(f.server).connections, 1, 8 + 4);
 		if (i % 50 == 0)
 			hang_up(&f, dial_as(&f, 'e'));
 	}
 	assert_echo(friend);
-	/* 8 places, the listener, those that leave, one that is not joined,
-	 * and one of a sanitizer */
-	assert_in_range(most, 1, 8 + 1 + 5 + 1 + 1);
+	/* Threads that are on their way back to the pool come on top. */
+	assert_in_range(most, 1, 3 * (8 + 4));
 	assert_int_equal(rejected(&f, REJECT_CONNECTIONS), 0);
 	end(&f);
 	assert_int_equal(fd_count(), fds);

@@ -83,18 +83,28 @@ TEST(names_the_reason_why_it_cannot_listen)
 	sock_close(listener);
 }
 
-TEST(v4_and_v6_wildcards_share_a_port)
+static bool listens_on_both_wildcards(void)
 {
 	struct addr four = { .family = ADDR_V4 }, six = { .family = ADDR_V6 };
 	struct addr bound, same;
 	int a = -1, b = -1;
+	enum err e;
 
 	assert_ok(sock_listen(&six, &a, &bound));
 	four.port = bound.port;
-	assert_ok(sock_listen(&four, &b, &same));
-	assert_int_equal(same.port, bound.port);
+	e = sock_listen(&four, &b, &same);
 	sock_close(a);
+	if (e != ERR_OK)
+		return false;
+	assert_int_equal(same.port, bound.port);
 	sock_close(b);
+	return true;
+}
+
+/* Another process may use the IPv4 port that the kernel chooses for IPv6. */
+TEST(v4_and_v6_wildcards_share_a_port)
+{
+	EVENTUALLY(listens_on_both_wildcards());
 }
 
 TEST(does_not_connect_to_itself)
