@@ -38,6 +38,11 @@ uint64_t store_size(const struct slice *v)
 	return slice_body_bytes(v) + slice_count(v) * STORE_OVERHEAD;
 }
 
+uint64_t store_mean_size(const struct slice *v)
+{
+	return store_size(v) / slice_count(v);
+}
+
 uint64_t store_fits(const struct store *s, const struct slice *v)
 {
 	struct slice some = *v;
@@ -177,6 +182,25 @@ const struct stored *store_find(const struct origin *run, uint64_t seq)
 	const struct stored *e = n > 0 ? f->v[f->start + n - 1] : NULL;
 
 	return e != NULL && e->v.last >= seq ? e : NULL;
+}
+
+const struct stored *store_bulkiest(const struct origin *run, struct span v,
+				    unsigned *looks)
+{
+	const struct shelf *f = &run->shelf;
+	const struct stored *best = NULL;
+	uint32_t i = count_before(f, v.first), end = count_before(f, v.last);
+	uint64_t size = 0;
+
+	for (i -= i > 0; i < end && *looks > 0; i++, --*looks) {
+		const struct stored *e = f->v[f->start + i];
+
+		if (e->v.last >= v.first && store_mean_size(&e->v) > size) {
+			best = e;
+			size = store_mean_size(&e->v);
+		}
+	}
+	return best;
 }
 
 /* --- acknowledgements and rows of the journal ------------------------- */

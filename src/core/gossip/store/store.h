@@ -91,6 +91,12 @@ enum err MUST_CHECK store_put(struct store *s, const struct slice *v,
 			      struct origin *run, const struct passage *came);
 /* What came together with that message; NULL: it is not held. */
 const struct stored *store_find(const struct origin *run, uint64_t seq);
+/* Returns the mean size of these messages, as store_size counts it. */
+uint64_t store_mean_size(const struct slice *v);
+/* Returns the entry with the largest mean size that overlaps the span, or NULL.
+ * Each entry that is examined uses up one of *looks. */
+const struct stored *store_bulkiest(const struct origin *run, struct span v,
+				    unsigned *looks);
 /* The message with that id. False also when there is no memory to look. */
 bool store_by_id(struct store *s, const struct hash *id, struct slice *out);
 /* By the first hex digits of its id, which is filled in: linear, for people. */

@@ -55,7 +55,7 @@ struct wanted_run {
 	struct identity id;
 	struct want *first; /* utlist head */
 	unsigned count;
-	uint32_t largest; /* size of a message that has arrived, or 0 */
+	uint32_t largest; /* message that has arrived or is expected, or 0 */
 	uint16_t made[LINK_SLOTS]; /* on behalf of that link */
 	UT_hash_handle hh;
 };

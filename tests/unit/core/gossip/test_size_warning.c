@@ -1,0 +1,158 @@
+/* A neighbor that fetches history is warned of larger messages, and then
+ * requests fewer of them ahead (R10). */
+#include "ages_fixture.h"
+
+static struct fixture *after(const char *story)
+{
+	struct fixture *f = fixture_new(1);
+
+	f->config.gossip.store_bytes = 4 << 20;
+	f->config.gossip.keeps_all = true;
+	start_with_ages(f);
+	f->node->n.links[0].inquires = f->node->n.links[1].inquires = true;
+	play(f, "size 10; %s", story);
+	return f;
+}
+
+static void ask_for(struct fixture *f, const struct range *v, size_t n,
+		    bool graft)
+{
+	struct msg_get_data m = { .ranges = { v, n }, .graft = graft };
+
+	hear(f, 1, &(struct message){ .type = MSG_GET_DATA, .get_data = m });
+}
+
+/* Returns the nth warning of the last step that precedes all messages. */
+static const struct msg_have *warning(const struct fixture *f, unsigned nth)
+{
+	for (size_t i = 0; i < f->fx.n && f->fx.v[i].kind != EF_SEND; i++) {
+		const struct effect *e = &f->fx.v[i];
+
+		if (e->kind != EF_SAY || e->say.type != MSG_HAVE ||
+		    e->say.have.size == 0 || nth-- > 0)
+			continue;
+		assert_int_equal(e->links, link_bit(1));
+		return &e->say.have;
+	}
+	return NULL;
+}
+
+TEST(warning_names_the_largest_message_within_reach)
+{
+	static const struct {
+		const char *story;
+		uint64_t seq, kb; /* of the warning for a10-20; 0: none */
+	} rows[] = {
+		{ "0 sends a1-30", 0, 0 },
+		{ "0 sends a10; size 9000; 0 sends a15", 15, 9 },
+		{ "0 sends a10; size 9000; 0 sends a4116", 4116, 9 },
+		{ "0 sends a10; size 9000; 0 sends a4117", 0, 0 },
+		{ "0 sends a10; size 9000; 0 sends a9 b15", 0, 0 },
+		{ "0 sends a11; size 9000; 0 sends a9", 0, 0 },
+		{ "0 sends a11; size 9000; 0 sends a30", 30, 9 },
+		{ "0 sends a10; size 700; 0 sends a30", 0, 0 },
+		{ "0 sends a10; size 1000; 0 sends a30", 30, 1 },
+		{ "size 7000; 0 sends a10; size 9000; 0 sends a30", 0, 0 },
+		{ "size 6000; 0 sends a10 a40; size 9000; 0 sends a30", 30, 9 },
+		{ "0 sends a10; size 2000; 0 sends a30-39 together", 30, 2 },
+	};
+	struct range v = { other_run(1), 10, 20 };
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct fixture *f = after(rows[i].story);
+		const struct msg_have *m;
+
+		ask_for(f, &v, 1, false);
+		m = warning(f, 0);
+		assert_int_equal(m != NULL ? m->ranges.v->first : 0, rows[i].seq);
+		assert_int_equal(m != NULL ? m->size / 1000 : 0, rows[i].kb);
+		fixture_free(f);
+	}
+}
+
+TEST(each_requested_run_gets_one_warning)
+{
+	struct fixture *f = after("0 sends a1 b1; size 9000; 0 sends a5000 b9");
+	struct identity a = other_run(1), b = other_run(2);
+	struct range v[] = { { a, 1, 1 },
+			     { a, 1000, 1000 },
+			     { other_run(3), 1, 1 },
+			     { b, 1, 1 },
+			     { b, 3, 3 } };
+
+	ask_for(f, v, 5, false);
+	assert_non_null(warning(f, 1));
+	check_only(&warning(f, 0)->ranges, &a, 5000, 5000);
+	check_only(&warning(f, 1)->ranges, &b, 9, 9);
+	assert_null(warning(f, 2));
+	fixture_free(f);
+}
+
+TEST(search_for_one_request_is_bounded)
+{
+	struct fixture *f = after("0 sends a1-999; size 9000; 0 sends a1000");
+	struct range v[100];
+
+	for (unsigned i = 0; i < 100; i++)
+		v[i] = (struct range){ other_run(1 + i % 2), 1, 1 };
+	ask_for(f, v, 100, false);
+	assert_non_null(warning(f, 31));
+	assert_null(warning(f, 32));
+	fixture_free(f);
+}
+
+TEST(grafts_and_older_or_congested_neighbors_get_no_warning)
+{
+	enum { PLAIN, GRAFT, OLDER, CONGESTED };
+	struct range v = { other_run(1), 1, 1 };
+
+	for (int kind = PLAIN; kind <= CONGESTED; kind++) {
+		struct fixture *f = after("0 sends a1; size 9000; 0 sends a2");
+
+		f->node->n.links[1].inquires = kind != OLDER;
+		if (kind == CONGESTED)
+			play(f, "1 full");
+		ask_for(f, &v, 1, kind == GRAFT);
+		assert_int_equal(warning(f, 0) != NULL, kind == PLAIN);
+		fixture_free(f);
+	}
+}
+
+static void warn(struct fixture *f, unsigned run, uint64_t size)
+{
+	struct range v = { other_run(run), 3000, 3000 };
+	struct msg_have m = { .ranges = { &v, 1 }, .size = size };
+
+	hear(f, 0, &(struct message){ .type = MSG_HAVE, .have = m });
+}
+
+TEST(warning_limits_the_requests_that_overtake)
+{
+	static const struct {
+		uint64_t size;
+		unsigned run, ahead; /* in 3 MiB */
+	} rows[] = {
+		{ 32768, 1, 96 },
+		{ 32768, 2, 256 },
+		{ UINT64_C(1) << 32, 1, 1 },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
+
+		warn(f, rows[i].run, rows[i].size);
+		warn(f, 1, 2000);
+		play(f, "0 sends a1 recovery; 1 holds a1-2000; owes 1 %u",
+		     rows[i].ahead);
+		fixture_free(f);
+	}
+}
+
+TEST(warning_is_no_announcement)
+{
+	struct fixture *f = after("0 sends a1");
+
+	warn(f, 1, 9000);
+	assert_null(f->node->g.wants.runs);
+	fixture_free(f);
+}
