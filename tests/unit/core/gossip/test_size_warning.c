@@ -55,6 +55,8 @@ TEST(warning_names_the_largest_message_within_reach)
 		{ "size 7000; 0 sends a10; size 9000; 0 sends a30", 0, 0 },
 		{ "size 6000; 0 sends a10 a40; size 9000; 0 sends a30", 30, 9 },
 		{ "0 sends a10; size 2000; 0 sends a30-39 together", 30, 2 },
+		{ "size 2000; 0 sends a5-15 together", 0, 0 },
+		{ "0 sends a10-20 together; size 1000; 0 sends a30", 30, 1 },
 	};
 	struct range v = { other_run(1), 10, 20 };
 
@@ -70,17 +72,39 @@ TEST(warning_names_the_largest_message_within_reach)
 	}
 }
 
+TEST(larger_message_in_the_first_batch_is_noticed)
+{
+	static const uint8_t frames[9000];
+	const struct batch_item items[] = { { .at = 0 },
+					    { .at = 100 },
+					    { .at = sizeof frames } };
+	struct fixture *f = after("0 sends a1");
+	struct batch *b = batch_new(frames, items, 2);
+	struct range v = { other_run(1), 2, 2 };
+
+	assert_non_null(b);
+	b->run = v.run;
+	b->first = 2;
+	hear_slice(f, 0, batch_all(b), 0, 0);
+	batch_release(b);
+	ask_for(f, &v, 1, false);
+	assert_non_null(warning(f, 0));
+	check_only(&warning(f, 0)->ranges, &v.run, 2, 3);
+	fixture_free(f);
+}
+
 TEST(each_requested_run_gets_one_warning)
 {
 	struct fixture *f = after("0 sends a1 b1; size 9000; 0 sends a5000 b9");
 	struct identity a = other_run(1), b = other_run(2);
 	struct range v[] = { { a, 1, 1 },
 			     { a, 1000, 1000 },
+			     { a, 3, 3 },
 			     { other_run(3), 1, 1 },
 			     { b, 1, 1 },
 			     { b, 3, 3 } };
 
-	ask_for(f, v, 5, false);
+	ask_for(f, v, 6, false);
 	assert_non_null(warning(f, 1));
 	check_only(&warning(f, 0)->ranges, &a, 5000, 5000);
 	check_only(&warning(f, 1)->ranges, &b, 9, 9);
@@ -120,8 +144,9 @@ TEST(grafts_and_older_or_congested_neighbors_get_no_warning)
 
 static void warn(struct fixture *f, unsigned run, uint64_t size)
 {
-	struct range v = { other_run(run), 3000, 3000 };
-	struct msg_have m = { .ranges = { &v, 1 }, .size = size };
+	struct range v[] = { { other_run(3), 1, 1 },
+			     { other_run(run), 257, 3000 } };
+	struct msg_have m = { .ranges = { v, 2 }, .size = size };
 
 	hear(f, 0, &(struct message){ .type = MSG_HAVE, .have = m });
 }
