@@ -62,6 +62,8 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 			put_ranges(out, &m->have.lacks, " lacks", "");
 		if (m->have.awaits.n > 0)
 			put_ranges(out, &m->have.awaits, " awaits", "");
+		if (m->have.size != 0)
+			put_ranges(out, &m->have.ranges, " larger", "");
 		break;
 	case MSG_GET_DATA:
 		if (m->get_data.has_id)

@@ -184,23 +184,19 @@ const struct stored *store_find(const struct origin *run, uint64_t seq)
 	return e != NULL && e->v.last >= seq ? e : NULL;
 }
 
-const struct stored *store_bulkiest(const struct origin *run, struct span v,
-				    unsigned *looks)
+const struct stored *store_find_larger(const struct origin *run, struct span v,
+				       uint64_t size, unsigned *looks)
 {
 	const struct shelf *f = &run->shelf;
-	const struct stored *best = NULL;
 	uint32_t i = count_before(f, v.first), end = count_before(f, v.last);
-	uint64_t size = 0;
 
 	for (i -= i > 0; i < end && *looks > 0; i++, --*looks) {
 		const struct stored *e = f->v[f->start + i];
 
-		if (e->v.last >= v.first && store_mean_size(&e->v) > size) {
-			best = e;
-			size = store_mean_size(&e->v);
-		}
+		if (e->v.last >= v.first && store_mean_size(&e->v) > size)
+			return e;
 	}
-	return best;
+	return NULL;
 }
 
 /* --- acknowledgements and rows of the journal ------------------------- */

@@ -93,10 +93,10 @@ enum err MUST_CHECK store_put(struct store *s, const struct slice *v,
 const struct stored *store_find(const struct origin *run, uint64_t seq);
 /* Returns the mean size of these messages, as store_size counts it. */
 uint64_t store_mean_size(const struct slice *v);
-/* Returns the entry with the largest mean size that overlaps the span, or NULL.
- * Each entry that is examined uses up one of *looks. */
-const struct stored *store_bulkiest(const struct origin *run, struct span v,
-				    unsigned *looks);
+/* Returns the first entry that overlaps the span and exceeds that mean size, or
+ * NULL. Each entry that is passed over uses up one of *looks. */
+const struct stored *store_find_larger(const struct origin *run, struct span v,
+				       uint64_t size, unsigned *looks);
 /* The message with that id. False also when there is no memory to look. */
 bool store_by_id(struct store *s, const struct hash *id, struct slice *out);
 /* By the first hex digits of its id, which is filled in: linear, for people. */

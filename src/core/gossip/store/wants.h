@@ -51,11 +51,18 @@ struct want {
 	uint32_t heap_pos;
 };
 
+/* From that seq on, a run's messages may have that size. All 0: none. */
+struct size_jump {
+	uint64_t seq;
+	uint32_t size;
+};
+
 struct wanted_run {
 	struct identity id;
 	struct want *first; /* utlist head */
 	unsigned count;
-	uint32_t largest; /* message that has arrived or is expected, or 0 */
+	uint32_t largest; /* size of a message that has arrived, or 0 */
+	struct size_jump jump; /* that a neighbor has warned of */
 	uint16_t made[LINK_SLOTS]; /* on behalf of that link */
 	UT_hash_handle hh;
 };

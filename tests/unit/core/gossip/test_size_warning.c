@@ -37,7 +37,7 @@ static const struct msg_have *warning(const struct fixture *f, unsigned nth)
 	return NULL;
 }
 
-TEST(warning_names_the_largest_message_within_reach)
+TEST(warning_names_a_larger_message_within_reach)
 {
 	static const struct {
 		const char *story;
@@ -70,6 +70,20 @@ TEST(warning_names_the_largest_message_within_reach)
 		assert_int_equal(m != NULL ? m->size / 1000 : 0, rows[i].kb);
 		fixture_free(f);
 	}
+}
+
+TEST(each_further_jump_gets_a_warning)
+{
+	struct fixture *f = after("0 sends a1; size 3000; 0 sends a5 a6");
+	struct range v = { other_run(1), 1, 1 };
+
+	play(f, "size 3500; 0 sends a7; size 9000; 0 sends a8 a9");
+	ask_for(f, &v, 1, false);
+	assert_non_null(warning(f, 1));
+	check_only(&warning(f, 0)->ranges, &v.run, 5, 5);
+	check_only(&warning(f, 1)->ranges, &v.run, 8, 8);
+	assert_null(warning(f, 2));
+	fixture_free(f);
 }
 
 TEST(larger_message_in_the_first_batch_is_noticed)
@@ -120,8 +134,8 @@ TEST(search_for_one_request_is_bounded)
 	for (unsigned i = 0; i < 100; i++)
 		v[i] = (struct range){ other_run(1 + i % 2), 1, 1 };
 	ask_for(f, v, 100, false);
-	assert_non_null(warning(f, 31));
-	assert_null(warning(f, 32));
+	assert_non_null(warning(f, 28));
+	assert_null(warning(f, 29));
 	fixture_free(f);
 }
 
@@ -142,33 +156,64 @@ TEST(grafts_and_older_or_congested_neighbors_get_no_warning)
 	}
 }
 
-static void warn(struct fixture *f, unsigned run, uint64_t size)
+static void warn(struct fixture *f, unsigned run, uint64_t seq, uint64_t size)
 {
 	struct range v[] = { { other_run(3), 1, 1 },
-			     { other_run(run), 257, 3000 } };
+			     { other_run(run), seq, seq + 9 } };
 	struct msg_have m = { .ranges = { v, 2 }, .size = size };
 
 	hear(f, 0, &(struct message){ .type = MSG_HAVE, .have = m });
 }
 
-TEST(warning_limits_the_requests_that_overtake)
+/* 3 MiB are 96 messages of 32 KiB. */
+TEST(warning_limits_the_requests_that_overtake_from_its_seq_on)
 {
 	static const struct {
-		uint64_t size;
-		unsigned run, ahead; /* in 3 MiB */
+		uint64_t seq, size;
+		unsigned run, ahead;
 	} rows[] = {
-		{ 32768, 1, 96 },
-		{ 32768, 2, 256 },
-		{ UINT64_C(1) << 32, 1, 1 },
+		{ 100, 32768, 1, 96 },  { 257, 32768, 1, 96 },
+		{ 300, 32768, 1, 139 }, { 1500, 32768, 1, 256 },
+		{ 257, 32768, 2, 256 }, { 257, UINT64_C(1) << 32, 1, 1 },
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
 
-		warn(f, rows[i].run, rows[i].size);
-		warn(f, 1, 2000);
+		warn(f, 1, 50, 2000);
+		warn(f, rows[i].run, rows[i].seq, rows[i].size);
+		warn(f, 1, 1900, 65536);
 		play(f, "0 sends a1 recovery; 1 holds a1-2000; owes 1 %u",
 		     rows[i].ahead);
+		fixture_free(f);
+	}
+}
+
+TEST(jump_that_has_arrived_makes_way_for_the_next)
+{
+	static const char *const arrivals[] = {
+		"size 33000; 0 sends a2 recovery", "0 sends a1-3 recovery"
+	};
+
+	for (size_t i = 0; i < 2; i++) {
+		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
+
+		warn(f, 1, 2, 32768);
+		play(f, "%s", arrivals[i]);
+		warn(f, 1, 2, 32768);
+		warn(f, 1, 257, 65536);
+		play_all(f, "1 holds a1-2000; owes 1 48");
+	}
+}
+
+TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
+{
+	for (uint64_t seq = 896; seq <= 897; seq++) {
+		struct fixture *f = after("rtt 0 200; 0 holds a1-9000; pass 200");
+
+		play(f, "0 sends a1-256 recovery together; ask 0 a257-896");
+		warn(f, 1, seq, 32768);
+		play(f, "1 holds a1-9000; owes 1 %d", seq == 896 ? 95 : 96);
 		fixture_free(f);
 	}
 }
@@ -177,7 +222,7 @@ TEST(warning_is_no_announcement)
 {
 	struct fixture *f = after("0 sends a1");
 
-	warn(f, 1, 9000);
+	warn(f, 1, 2, 9000);
 	assert_null(f->node->g.wants.runs);
 	fixture_free(f);
 }
