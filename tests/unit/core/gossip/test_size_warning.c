@@ -192,7 +192,7 @@ TEST(warning_limits_the_requests_that_overtake_from_its_seq_on)
 TEST(jump_that_has_arrived_makes_way_for_the_next)
 {
 	static const char *const arrivals[] = {
-		"size 33000; 0 sends a2 recovery", "0 sends a1-3 recovery"
+		"size 33000; 0 sends a1 recovery", "0 sends a1-3 recovery"
 	};
 
 	for (size_t i = 0; i < 2; i++) {
