@@ -86,6 +86,18 @@ TEST(each_further_jump_gets_a_warning)
 	fixture_free(f);
 }
 
+TEST(adjacent_jumps_get_a_warning_each)
+{
+	struct fixture *f = after("0 sends a1; size 3000; 0 sends a2");
+	struct range v = { other_run(1), 1, 1 };
+
+	play(f, "size 9000; 0 sends a3");
+	ask_for(f, &v, 1, false);
+	assert_non_null(warning(f, 1));
+	check_only(&warning(f, 1)->ranges, &v.run, 3, 3);
+	fixture_free(f);
+}
+
 TEST(larger_message_in_the_first_batch_is_noticed)
 {
 	static const uint8_t frames[9000];
@@ -215,6 +227,50 @@ TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
 		warn(f, 1, seq, 32768);
 		play(f, "1 holds a1-9000; owes 1 %d", seq == 896 ? 95 : 96);
 		fixture_free(f);
+	}
+}
+
+/* Four runs leave so little room that it matters from where it counts. */
+TEST(jump_beyond_a_wide_request_leaves_it_in_order)
+{
+	struct fixture *f = after("rtt 0 200; 0 holds a1-9000; pass 200");
+
+	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-896");
+	warn(f, 1, 4000, 32768);
+	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a897-1152");
+}
+
+TEST(warning_limits_a_run_that_awaits_an_earlier_one)
+{
+	struct fixture *f = after("0 sends a1; 0 holds a1-9");
+	struct run_ages a = { other_run(1), 0, 1, { { 2000, 0 } } };
+	struct range v;
+	struct message m = { MSG_HAVE, .have = { { &v, 1 }, true } };
+	struct batch *b;
+
+	a.run.incarnation++;
+	v = (struct range){ a.run, 1, 2000 };
+	hear(f, 1,
+	     &(struct message){ .type = MSG_HAVE, .have.ages = { &a, 1 } });
+	hear(f, 1, &m);
+	v.first = 35;
+	m.have = (struct msg_have){ .ranges = { &v, 1 }, .size = 32768 };
+	hear(f, 1, &m);
+	b = batch_of(&a.run, 1, 24, "x");
+	hear_slice(f, 1, batch_all(b), FRAME_RECOVERY, 0);
+	batch_release(b);
+	play_all(f, "pass 1; owes 1 58"); /* 10 small and 48 large ones */
+}
+
+TEST(extreme_warning_does_not_stop_a_run)
+{
+	static const uint64_t seqs[] = { 1, 257, SEQ_MAX - 9 };
+
+	for (size_t i = 0; i < COUNT_OF(seqs); i++) {
+		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
+
+		warn(f, 1, seqs[i], SEQ_MAX);
+		play_all(f, "0 sends a1-256 recovery together; ask 0 a257-512");
 	}
 }
 
