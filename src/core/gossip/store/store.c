@@ -38,11 +38,6 @@ uint64_t store_size(const struct slice *v)
 	return slice_body_bytes(v) + slice_count(v) * STORE_OVERHEAD;
 }
 
-uint64_t store_mean_size(const struct slice *v)
-{
-	return store_size(v) / slice_count(v);
-}
-
 uint64_t store_fits(const struct store *s, const struct slice *v)
 {
 	struct slice some = *v;
@@ -184,19 +179,30 @@ const struct stored *store_find(const struct origin *run, uint64_t seq)
 	return e != NULL && e->v.last >= seq ? e : NULL;
 }
 
-const struct stored *store_find_larger(const struct origin *run, struct span v,
-				       uint64_t size, unsigned *looks)
+struct size_map store_map_sizes(const struct origin *run, struct span v,
+				unsigned *looks)
 {
+	enum { BLOCK = 64 };
 	const struct shelf *f = &run->shelf;
 	uint32_t i = count_before(f, v.first), end = count_before(f, v.last);
+	struct size_map map = { 0 };
 
-	for (i -= i > 0; i < end && *looks > 0; i++, --*looks) {
-		const struct stored *e = f->v[f->start + i];
+	i -= store_find(run, v.first) != NULL;
+	while (i < end && *looks > 0) {
+		struct size_stretch block = { .first = f->v[f->start + i]->v.first };
+		uint64_t count = 0;
 
-		if (e->v.last >= v.first && store_mean_size(&e->v) > size)
-			return e;
+		for (; i < end && *looks > 0 && count < BLOCK; i++, --*looks) {
+			const struct slice *held = &f->v[f->start + i]->v;
+
+			block.last = held->last;
+			block.size += store_size(held);
+			count += slice_count(held);
+		}
+		block.size /= MAX(count, BLOCK);
+		size_map_add(&map, block, 0);
 	}
-	return NULL;
+	return map;
 }
 
 /* --- acknowledgements and rows of the journal ------------------------- */

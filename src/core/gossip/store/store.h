@@ -22,6 +22,7 @@
 #include "core/tables/index.h"
 #include "core/tables/slab.h"
 #include "wire/batch.h"
+#include "core/gossip/store/sizes.h"
 
 #define STORE_NOTHING_GONE INT64_MIN
 #define STORE_OVERHEAD 128 /* bytes counted on top of each body */
@@ -91,12 +92,10 @@ enum err MUST_CHECK store_put(struct store *s, const struct slice *v,
 			      struct origin *run, const struct passage *came);
 /* What came together with that message; NULL: it is not held. */
 const struct stored *store_find(const struct origin *run, uint64_t seq);
-/* Returns the mean size of these messages, as store_size counts it. */
-uint64_t store_mean_size(const struct slice *v);
-/* Returns the first entry that overlaps the span and exceeds that mean size, or
- * NULL. Each entry that is passed over uses up one of *looks. */
-const struct stored *store_find_larger(const struct origin *run, struct span v,
-				       uint64_t size, unsigned *looks);
+/* Maps the mean sizes in the span, by blocks of at least 64 messages, so that a
+ * single large one counts little. Each entry uses up one of *looks. */
+struct size_map store_map_sizes(const struct origin *run, struct span v,
+				unsigned *looks);
 /* The message with that id. False also when there is no memory to look. */
 bool store_by_id(struct store *s, const struct hash *id, struct slice *out);
 /* By the first hex digits of its id, which is filled in: linear, for people. */

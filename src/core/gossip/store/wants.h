@@ -14,6 +14,7 @@
 
 #include "core/event.h"
 #include "core/tables/ranges.h"
+#include "core/gossip/store/sizes.h"
 
 #include <uthash.h>
 
@@ -51,18 +52,12 @@ struct want {
 	uint32_t heap_pos;
 };
 
-/* From that seq on, a run's messages may have that size. All 0: none. */
-struct size_jump {
-	uint64_t seq;
-	uint32_t size;
-};
-
 struct wanted_run {
 	struct identity id;
 	struct want *first; /* utlist head */
 	unsigned count;
-	uint32_t largest; /* size of a message that has arrived, or 0 */
-	struct size_jump jump; /* that a neighbor has warned of */
+	struct size_estimate size; /* of the messages that have arrived */
+	struct size_map large;     /* that neighbors have warned of */
 	uint16_t made[LINK_SLOTS]; /* on behalf of that link */
 	UT_hash_handle hh;
 };

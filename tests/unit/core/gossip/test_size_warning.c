@@ -37,91 +37,56 @@ static const struct msg_have *warning(const struct fixture *f, unsigned nth)
 	return NULL;
 }
 
-TEST(warning_names_a_larger_message_within_reach)
+TEST(warning_names_the_large_blocks_within_reach)
 {
 	static const struct {
 		const char *story;
-		uint64_t seq, kb; /* of the warning for a10-20; 0: none */
+		uint64_t first, last, kb; /* of the warning for a100-120 */
 	} rows[] = {
-		{ "0 sends a1-30", 0, 0 },
-		{ "0 sends a10; size 9000; 0 sends a15", 15, 9 },
-		{ "0 sends a10; size 9000; 0 sends a4116", 4116, 9 },
-		{ "0 sends a10; size 9000; 0 sends a4117", 0, 0 },
-		{ "0 sends a10; size 9000; 0 sends a9 b15", 0, 0 },
-		{ "0 sends a11; size 9000; 0 sends a9", 0, 0 },
-		{ "0 sends a11; size 9000; 0 sends a30", 30, 9 },
-		{ "0 sends a10; size 700; 0 sends a30", 0, 0 },
-		{ "0 sends a10; size 1000; 0 sends a30", 30, 1 },
-		{ "size 7000; 0 sends a10; size 9000; 0 sends a30", 0, 0 },
-		{ "size 6000; 0 sends a10 a40; size 9000; 0 sends a30", 30, 9 },
-		{ "0 sends a10; size 2000; 0 sends a30-39 together", 30, 2 },
-		{ "size 2000; 0 sends a5-15 together", 0, 0 },
-		{ "0 sends a10-20 together; size 1000; 0 sends a30", 30, 1 },
+		{ "0 sends a1-300", 0, 0, 0 },
+		{ "size 700; 0 sends a1-300", 0, 0, 0 },
+		{ "size 2000; 0 sends a1-227", 100, 227, 2 },
+		{ "size 2000; 0 sends a90-199 together", 90, 199, 2 },
+		{ "size 9000; 0 sends a1-99 b100-163 together", 0, 0, 0 },
+		{ "size 9000; 0 sends a4216-4299 together", 4216, 4299, 9 },
+		{ "size 9000; 0 sends a4217-4299 together", 0, 0, 0 },
+		{ "size 60000; 0 sends a100", 0, 0, 0 },
+		{ "size 32000; 0 sends a100-109", 100, 109, 5 },
+		{ "0 sends a100-163 a228-400; size 9000; 0 sends a164-227", 164,
+		  227, 9 },
 	};
-	struct range v = { other_run(1), 10, 20 };
+	struct range v = { other_run(1), 100, 120 };
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		struct fixture *f = after(rows[i].story);
 		const struct msg_have *m;
 
 		ask_for(f, &v, 1, false);
 		m = warning(f, 0);
-		assert_int_equal(m != NULL ? m->ranges.v->first : 0, rows[i].seq);
 		assert_int_equal(m != NULL ? m->size / 1000 : 0, rows[i].kb);
+		if (m != NULL)
+			check_only(&m->ranges, &v.run, rows[i].first, rows[i].last);
 		fixture_free(f);
 	}
 }
 
-TEST(each_further_jump_gets_a_warning)
+TEST(each_class_gets_a_warning)
 {
-	struct fixture *f = after("0 sends a1; size 3000; 0 sends a5 a6");
+	struct fixture *f = after("size 9000; 0 sends a1-64");
 	struct range v = { other_run(1), 1, 1 };
 
-	play(f, "size 3500; 0 sends a7; size 9000; 0 sends a8 a9");
+	play(f, "size 3000; 0 sends a65-128");
 	ask_for(f, &v, 1, false);
 	assert_non_null(warning(f, 1));
-	check_only(&warning(f, 0)->ranges, &v.run, 5, 5);
-	check_only(&warning(f, 1)->ranges, &v.run, 8, 8);
+	check_only(&warning(f, 0)->ranges, &v.run, 65, 128);
+	check_only(&warning(f, 1)->ranges, &v.run, 1, 64);
 	assert_null(warning(f, 2));
-	fixture_free(f);
-}
-
-TEST(adjacent_jumps_get_a_warning_each)
-{
-	struct fixture *f = after("0 sends a1; size 3000; 0 sends a2");
-	struct range v = { other_run(1), 1, 1 };
-
-	play(f, "size 9000; 0 sends a3");
-	ask_for(f, &v, 1, false);
-	assert_non_null(warning(f, 1));
-	check_only(&warning(f, 1)->ranges, &v.run, 3, 3);
-	fixture_free(f);
-}
-
-TEST(larger_message_in_the_first_batch_is_noticed)
-{
-	static const uint8_t frames[9000];
-	const struct batch_item items[] = { { .at = 0 },
-					    { .at = 100 },
-					    { .at = sizeof frames } };
-	struct fixture *f = after("0 sends a1");
-	struct batch *b = batch_new(frames, items, 2);
-	struct range v = { other_run(1), 2, 2 };
-
-	assert_non_null(b);
-	b->run = v.run;
-	b->first = 2;
-	hear_slice(f, 0, batch_all(b), 0, 0);
-	batch_release(b);
-	ask_for(f, &v, 1, false);
-	assert_non_null(warning(f, 0));
-	check_only(&warning(f, 0)->ranges, &v.run, 2, 3);
 	fixture_free(f);
 }
 
 TEST(each_requested_run_gets_one_warning)
 {
-	struct fixture *f = after("0 sends a1 b1; size 9000; 0 sends a5000 b9");
+	struct fixture *f = after("size 9000; 0 sends a5000-5009 b1-9");
 	struct identity a = other_run(1), b = other_run(2);
 	struct range v[] = { { a, 1, 1 },
 			     { a, 1000, 1000 },
@@ -132,15 +97,15 @@ TEST(each_requested_run_gets_one_warning)
 
 	ask_for(f, v, 6, false);
 	assert_non_null(warning(f, 1));
-	check_only(&warning(f, 0)->ranges, &a, 5000, 5000);
-	check_only(&warning(f, 1)->ranges, &b, 9, 9);
+	check_only(&warning(f, 0)->ranges, &a, 5000, 5009);
+	check_only(&warning(f, 1)->ranges, &b, 1, 9);
 	assert_null(warning(f, 2));
 	fixture_free(f);
 }
 
 TEST(search_for_one_request_is_bounded)
 {
-	struct fixture *f = after("0 sends a1-999; size 9000; 0 sends a1000");
+	struct fixture *f = after("0 sends a1-990; size 9000; 0 sends a991-1000");
 	struct range v[100];
 
 	for (unsigned i = 0; i < 100; i++)
@@ -157,7 +122,7 @@ TEST(grafts_and_older_or_congested_neighbors_get_no_warning)
 	struct range v = { other_run(1), 1, 1 };
 
 	for (int kind = PLAIN; kind <= CONGESTED; kind++) {
-		struct fixture *f = after("0 sends a1; size 9000; 0 sends a2");
+		struct fixture *f = after("size 9000; 0 sends a1-9");
 
 		f->node->n.links[1].inquires = kind != OLDER;
 		if (kind == CONGESTED)
@@ -168,13 +133,18 @@ TEST(grafts_and_older_or_congested_neighbors_get_no_warning)
 	}
 }
 
-static void warn(struct fixture *f, unsigned run, uint64_t seq, uint64_t size)
+static void warn_of(struct fixture *f, unsigned run, struct size_stretch large)
 {
 	struct range v[] = { { other_run(3), 1, 1 },
-			     { other_run(run), seq, seq + 9 } };
-	struct msg_have m = { .ranges = { v, 2 }, .size = size };
+			     { other_run(run), large.first, large.last } };
+	struct msg_have m = { .ranges = { v, 2 }, .size = large.size };
 
 	hear(f, 0, &(struct message){ .type = MSG_HAVE, .have = m });
+}
+
+static void warn(struct fixture *f, unsigned run, uint64_t seq, uint64_t size)
+{
+	warn_of(f, run, (struct size_stretch){ seq, SEQ_MAX, size });
 }
 
 /* 3 MiB are 96 messages of 32 KiB. */
@@ -192,30 +162,75 @@ TEST(warning_limits_the_requests_that_overtake_from_its_seq_on)
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
 
-		warn(f, 1, 50, 2000);
+		warn(f, 1, 10, 12288);
 		warn(f, rows[i].run, rows[i].seq, rows[i].size);
-		warn(f, 1, 1900, 65536);
+		warn(f, 1, 1900, 70000);
 		play(f, "0 sends a1 recovery; 1 holds a1-2000; owes 1 %u",
 		     rows[i].ahead);
 		fixture_free(f);
 	}
 }
 
-TEST(jump_that_has_arrived_makes_way_for_the_next)
+TEST(stretch_that_has_arrived_is_not_merged_with_the_next)
 {
-	static const char *const arrivals[] = {
-		"size 33000; 0 sends a1 recovery", "0 sends a1-3 recovery"
-	};
+	struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
 
-	for (size_t i = 0; i < 2; i++) {
-		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
+	warn_of(f, 1, (struct size_stretch){ 1, 3, 32768 });
+	play(f, "0 sends a1-3 recovery");
+	warn(f, 1, 300, 32768);
+	play_all(f, "1 holds a1-2000; owes 1 139");
+}
 
-		warn(f, 1, 2, 32768);
-		play(f, "%s", arrivals[i]);
-		warn(f, 1, 2, 32768);
-		warn(f, 1, 257, 65536);
-		play_all(f, "1 holds a1-2000; owes 1 48");
+TEST(stretch_that_fits_does_not_limit_the_messages_after_it)
+{
+	for (uint64_t last = 352; last <= 353; last++) {
+		struct fixture *f = after("0 holds a1-2000; 0 sends a1 recovery");
+
+		warn_of(f, 1, (struct size_stretch){ 100, last, 32768 });
+		play(f, "1 holds a1-2000; owes 1 %d", last == 352 ? 256 : 96);
+		fixture_free(f);
 	}
+}
+
+TEST(one_large_message_does_not_limit_the_small_ones_after_it)
+{
+	struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
+
+	play(f, "size 60000; 0 sends a1 recovery; size 10; 0 sends a2-9 recovery");
+	play_all(f, "1 holds a1-2000; owes 1 256");
+}
+
+TEST(estimate_rises_at_once_and_falls_as_a_mean)
+{
+	static const struct {
+		uint64_t size, count, each;
+	} steps[] = {
+		{ 100, 1000, 100 }, { 60100, 1, 60100 }, { 100, 59, 1100 },
+		{ 1500, 999, 1500 }, { 100, 64, 800 },   { 900, 1, 900 },
+		{ 100, 64, 500 },
+	};
+	struct size_estimate e = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(steps); i++) {
+		size_estimate_add(&e, steps[i].size, steps[i].count);
+		assert_int_equal(e.each, steps[i].each);
+	}
+}
+
+TEST(map_merges_the_stretches_of_a_class)
+{
+	static const struct size_stretch added[] = {
+		{ 1, 99, 1024 }, { 20, 29, 4096 }, { 10, 19, 1025 },
+		{ 30, 39, 2000 }, { 40, 49, 4097 }, { 50, 59, SEQ_MAX },
+	};
+	const struct size_map want = { { { 10, 39, 4096 },
+					 { 40, 49, 4097 },
+					 [4] = { 50, 59, SEQ_MAX } } };
+	struct size_map map = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(added); i++)
+		size_map_add(&map, added[i], 29);
+	assert_memory_equal(&map, &want, sizeof map);
 }
 
 TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
