@@ -84,6 +84,20 @@ TEST(each_class_gets_a_warning)
 	fixture_free(f);
 }
 
+TEST(largest_class_gets_a_warning)
+{
+	struct fixture *f = fixture_new(1);
+	struct range v = { other_run(1), 1, 1 };
+
+	start_with_ages(f);
+	f->node->n.links[1].inquires = true;
+	play(f, "size 270000; 0 sends a1-64");
+	ask_for(f, &v, 1, false);
+	assert_non_null(warning(f, 0));
+	assert_int_equal(warning(f, 0)->size / 1000, 270);
+	fixture_free(f);
+}
+
 TEST(each_requested_run_gets_one_warning)
 {
 	struct fixture *f = after("size 9000; 0 sends a5000-5009 b1-9");
@@ -181,6 +195,15 @@ TEST(stretch_that_has_arrived_is_not_merged_with_the_next)
 	play_all(f, "1 holds a1-2000; owes 1 139");
 }
 
+TEST(later_stretch_does_not_replace_one_that_is_awaited)
+{
+	struct fixture *f = after("0 holds a1-2000; 0 sends a1 recovery");
+
+	warn_of(f, 1, (struct size_stretch){ 257, 600, 32768 });
+	warn(f, 1, 1500, 32768);
+	play_all(f, "1 holds a1-2000; owes 1 96");
+}
+
 TEST(stretch_that_fits_does_not_limit_the_messages_after_it)
 {
 	for (uint64_t last = 352; last <= 353; last++) {
@@ -200,6 +223,25 @@ TEST(one_large_message_does_not_limit_the_small_ones_after_it)
 	play_all(f, "1 holds a1-2000; owes 1 256");
 }
 
+TEST(each_message_of_a_batch_lowers_the_estimate)
+{
+	struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
+
+	play(f, "size 60000; 0 sends a1 recovery");
+	play(f, "size 10; 0 sends a2-9 recovery together");
+	play_all(f, "1 holds a1-2000; owes 1 256");
+}
+
+TEST(estimate_restarts_above_twice_its_size)
+{
+	for (uint64_t size = 2000; size <= 2002; size += 2) {
+		struct size_estimate e = { 1000, 64 };
+
+		size_estimate_add(&e, size, 1);
+		assert_int_equal(e.count, size == 2000 ? 64 : 1);
+	}
+}
+
 TEST(estimate_rises_at_once_and_falls_as_a_mean)
 {
 	static const struct {
@@ -214,6 +256,22 @@ TEST(estimate_rises_at_once_and_falls_as_a_mean)
 	for (size_t i = 0; i < COUNT_OF(steps); i++) {
 		size_estimate_add(&e, steps[i].size, steps[i].count);
 		assert_int_equal(e.each, steps[i].each);
+	}
+}
+
+TEST(classes_begin_above_their_bounds)
+{
+	static const uint64_t kib[SIZE_CLASSES] = { 1, 4, 16, 64, 256 };
+
+	for (size_t i = 0; i < SIZE_CLASSES; i++) {
+		struct size_stretch add = { 1, 9, kib[i] * 1024 };
+		struct size_map map = { 0 };
+
+		size_map_add(&map, add, 0);
+		assert_int_equal(map.v[i].size, 0);
+		add.size++;
+		size_map_add(&map, add, 0);
+		assert_int_equal(map.v[i].size, add.size);
 	}
 }
 
@@ -252,6 +310,15 @@ TEST(jump_beyond_a_wide_request_leaves_it_in_order)
 
 	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-896");
 	warn(f, 1, 4000, 32768);
+	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a897-1152");
+}
+
+TEST(stretch_before_a_wide_request_leaves_it_in_order)
+{
+	struct fixture *f = after("rtt 0 200; 0 holds a1-9000; pass 200");
+
+	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-896");
+	warn_of(f, 1, (struct size_stretch){ 1, 256, 32768 });
 	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a897-1152");
 }
 
