@@ -169,7 +169,7 @@ TEST(warning_limits_the_requests_that_overtake_from_its_seq_on)
 		unsigned run, ahead;
 	} rows[] = {
 		{ 100, 32768, 1, 96 },  { 257, 32768, 1, 96 },
-		{ 300, 32768, 1, 139 }, { 1500, 32768, 1, 256 },
+		{ 300, 32768, 1, 122 }, { 1500, 32768, 1, 256 },
 		{ 257, 32768, 2, 256 }, { 257, UINT64_C(1) << 32, 1, 1 },
 	};
 
@@ -192,7 +192,7 @@ TEST(stretch_that_has_arrived_is_not_merged_with_the_next)
 	warn_of(f, 1, (struct size_stretch){ 1, 3, 32768 });
 	play(f, "0 sends a1-3 recovery");
 	warn(f, 1, 300, 32768);
-	play_all(f, "1 holds a1-2000; owes 1 139");
+	play_all(f, "1 holds a1-2000; owes 1 138");
 }
 
 TEST(later_stretch_does_not_replace_one_that_is_awaited)
@@ -206,11 +206,11 @@ TEST(later_stretch_does_not_replace_one_that_is_awaited)
 
 TEST(stretch_that_fits_does_not_limit_the_messages_after_it)
 {
-	for (uint64_t last = 352; last <= 353; last++) {
+	for (uint64_t last = 351; last <= 352; last++) {
 		struct fixture *f = after("0 holds a1-2000; 0 sends a1 recovery");
 
 		warn_of(f, 1, (struct size_stretch){ 100, last, 32768 });
-		play(f, "1 holds a1-2000; owes 1 %d", last == 352 ? 256 : 96);
+		play(f, "1 holds a1-2000; owes 1 %d", last == 351 ? 238 : 96);
 		fixture_free(f);
 	}
 }
@@ -298,7 +298,7 @@ TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
 
 		play(f, "0 sends a1-256 recovery together; ask 0 a257-896");
 		warn(f, 1, seq, 32768);
-		play(f, "1 holds a1-9000; owes 1 %d", seq == 896 ? 95 : 96);
+		play(f, "1 holds a1-9000; owes 1 %d", seq == 896 ? 92 : 96);
 		fixture_free(f);
 	}
 }
@@ -341,7 +341,7 @@ TEST(warning_limits_a_run_that_awaits_an_earlier_one)
 	b = batch_of(&a.run, 1, 24, "x");
 	hear_slice(f, 1, batch_all(b), FRAME_RECOVERY, 0);
 	batch_release(b);
-	play_all(f, "pass 1; owes 1 58"); /* 10 small and 48 large ones */
+	play_all(f, "pass 1; owes 1 57"); /* 10 small and 47 large ones */
 }
 
 TEST(extreme_warning_does_not_stop_a_run)
@@ -363,4 +363,14 @@ TEST(warning_is_no_announcement)
 	warn(f, 1, 2, 9000);
 	assert_null(f->node->g.wants.runs);
 	fixture_free(f);
+}
+
+/* 3 MiB are 192 messages of 16 KiB, which leaves no room for the next class. */
+TEST(classes_share_the_room_ahead)
+{
+	struct fixture *f = after("0 holds a1-2000; 0 sends a1 recovery");
+
+	warn_of(f, 1, (struct size_stretch){ 257, 448, 16384 });
+	warn(f, 1, 449, 65536);
+	play_all(f, "1 holds a1-2000; owes 1 192");
 }
