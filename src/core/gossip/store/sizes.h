@@ -4,16 +4,16 @@
 
 #include <stdint.h>
 
-#define SIZE_CLASSES 5 /* above 1, 4, 16, 64 and 256 KiB */
+#define STRETCHES_MAX 8
 
 /* Messages that count as `size` bytes each. All 0: none. */
 struct size_stretch {
 	uint64_t first, last, size;
 };
 
-/* For each class, one stretch that covers all its messages. */
+/* Stretches of large messages, in any order. They may overlap. */
 struct size_map {
-	struct size_stretch v[SIZE_CLASSES];
+	struct size_stretch v[STRETCHES_MAX];
 };
 
 /* Rises at once, and falls as the mean of the messages since then. */
@@ -22,8 +22,8 @@ struct size_estimate {
 	uint32_t count;
 };
 
-/* Adds the stretch to its class, if it has one. What the class covered is
- * dropped if it ends before the seq `from`. */
+/* Adds the stretch if its size exceeds 1 KiB. It may replace one that ends
+ * before the seq `from`. Merging may overestimate sizes, but never lowers one. */
 void size_map_add(struct size_map *map, struct size_stretch add, uint64_t from);
 /* So many messages of that mean size have arrived; at least one. */
 void size_estimate_add(struct size_estimate *e, uint64_t size, uint64_t count);

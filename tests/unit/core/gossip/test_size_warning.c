@@ -70,7 +70,7 @@ TEST(warning_names_the_large_blocks_within_reach)
 	}
 }
 
-TEST(each_class_gets_a_warning)
+TEST(each_stretch_gets_a_warning)
 {
 	struct fixture *f = after("size 9000; 0 sends a1-64");
 	struct range v = { other_run(1), 1, 1 };
@@ -78,13 +78,13 @@ TEST(each_class_gets_a_warning)
 	play(f, "size 3000; 0 sends a65-128");
 	ask_for(f, &v, 1, false);
 	assert_non_null(warning(f, 1));
-	check_only(&warning(f, 0)->ranges, &v.run, 65, 128);
-	check_only(&warning(f, 1)->ranges, &v.run, 1, 64);
+	check_only(&warning(f, 0)->ranges, &v.run, 1, 64);
+	check_only(&warning(f, 1)->ranges, &v.run, 65, 128);
 	assert_null(warning(f, 2));
 	fixture_free(f);
 }
 
-TEST(largest_class_gets_a_warning)
+TEST(huge_message_gets_a_warning)
 {
 	struct fixture *f = fixture_new(1);
 	struct range v = { other_run(1), 1, 1 };
@@ -158,7 +158,9 @@ static void warn_of(struct fixture *f, unsigned run, struct size_stretch large)
 
 static void warn(struct fixture *f, unsigned run, uint64_t seq, uint64_t size)
 {
-	warn_of(f, run, (struct size_stretch){ seq, SEQ_MAX, size });
+	uint64_t last = MIN(seq + 299, SEQ_MAX);
+
+	warn_of(f, run, (struct size_stretch){ seq, last, size });
 }
 
 /* 3 MiB are 96 messages of 32 KiB. */
@@ -259,36 +261,39 @@ TEST(estimate_rises_at_once_and_falls_as_a_mean)
 	}
 }
 
-TEST(classes_begin_above_their_bounds)
-{
-	static const uint64_t kib[SIZE_CLASSES] = { 1, 4, 16, 64, 256 };
-
-	for (size_t i = 0; i < SIZE_CLASSES; i++) {
-		struct size_stretch add = { 1, 9, kib[i] * 1024 };
-		struct size_map map = { 0 };
-
-		size_map_add(&map, add, 0);
-		assert_int_equal(map.v[i].size, 0);
-		add.size++;
-		size_map_add(&map, add, 0);
-		assert_int_equal(map.v[i].size, add.size);
-	}
-}
-
-TEST(map_merges_the_stretches_of_a_class)
+TEST(map_merges_only_stretches_that_are_close_and_alike)
 {
 	static const struct size_stretch added[] = {
-		{ 1, 99, 1024 }, { 20, 29, 4096 }, { 10, 19, 1025 },
-		{ 30, 39, 2000 }, { 40, 49, 4097 }, { 50, 59, SEQ_MAX },
+		{ 1, 99, 1024 },  { 20, 29, 4000 }, { 10, 19, 2000 },
+		{ 40, 49, 4000 }, { 61, 70, 4000 }, { 71, 80, 9000 },
 	};
-	const struct size_map want = { { { 10, 39, 4096 },
-					 { 40, 49, 4097 },
-					 [4] = { 50, 59, SEQ_MAX } } };
+	const struct size_map want = {
+		{ { 10, 49, 4000 }, { 61, 70, 4000 }, { 71, 80, 9000 } }
+	};
 	struct size_map map = { 0 };
 
 	for (size_t i = 0; i < COUNT_OF(added); i++)
 		size_map_add(&map, added[i], 29);
 	assert_memory_equal(&map, &want, sizeof map);
+}
+
+TEST(full_map_merges_the_closest_pair_unless_a_stretch_has_passed)
+{
+	static const uint64_t seqs[] = { 100, 200, 300, 310, 400,
+					 500, 600, 700, 800, 705 };
+	static const struct span want[] = { { 900, 900 }, { 200, 200 },
+					    { 300, 310 }, { 800, 800 },
+					    { 400, 400 }, { 500, 500 },
+					    { 600, 600 }, { 700, 705 } };
+	struct size_map map = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(seqs); i++)
+		size_map_add(&map, (struct size_stretch){ seqs[i], seqs[i], 2000 }, 100);
+	size_map_add(&map, (struct size_stretch){ 900, 900, 2000 }, 101);
+	for (size_t i = 0; i < COUNT_OF(want); i++) {
+		assert_int_equal(map.v[i].first, want[i].first);
+		assert_int_equal(map.v[i].last, want[i].last);
+	}
 }
 
 TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
@@ -365,8 +370,8 @@ TEST(warning_is_no_announcement)
 	fixture_free(f);
 }
 
-/* 3 MiB are 192 messages of 16 KiB, which leaves no room for the next class. */
-TEST(classes_share_the_room_ahead)
+/* 3 MiB are 192 messages of 16 KiB, which leaves no room for larger ones. */
+TEST(stretches_share_the_room_ahead)
 {
 	struct fixture *f = after("0 holds a1-2000; 0 sends a1 recovery");
 
