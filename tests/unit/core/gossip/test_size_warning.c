@@ -379,3 +379,46 @@ TEST(stretches_share_the_room_ahead)
 	warn(f, 1, 449, 65536);
 	play_all(f, "1 holds a1-2000; owes 1 192");
 }
+
+TEST(full_map_merges_any_pair_at_the_larger_size)
+{
+	for (unsigned near = 0; near < STRETCHES_MAX; near++) {
+		uint64_t seq = 100 * near + 1;
+		struct size_map map = { 0 }, want;
+
+		for (unsigned i = 0; i < STRETCHES_MAX; i++)
+			map.v[i] = (struct size_stretch){ 100 * i + 1, 100 * i + 1, 2000 };
+		want = map;
+		want.v[near] = (struct size_stretch){ seq, seq + 5, 3000 };
+		size_map_add(&map, (struct size_stretch){ seq + 5, seq + 5, 3000 }, 1);
+		assert_memory_equal(&map, &want, sizeof map);
+	}
+}
+
+/* The merged stretches would have 2^64 bytes. */
+TEST(extreme_stretches_stay_apart)
+{
+	static const struct size_stretch far[] = {
+		{ UINT64_C(1) << 52, UINT64_C(1) << 52, 4096 },
+		{ 4096, 4096, UINT64_C(1) << 52 },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(far); i++) {
+		struct size_map map = { { { 1, 1, 4096 } } };
+
+		size_map_add(&map, far[i], 1);
+		assert_memory_equal(&map.v[1], &far[i], sizeof *far);
+	}
+}
+
+TEST(full_map_merges_its_first_two_stretches)
+{
+	struct size_map map = { 0 };
+
+	for (uint64_t i = 0; i <= STRETCHES_MAX; i++) {
+		uint64_t seq = UINT64_C(100) << i;
+
+		size_map_add(&map, (struct size_stretch){ seq, seq, 2000 }, 1);
+	}
+	assert_int_equal(map.v[0].last, 200);
+}
