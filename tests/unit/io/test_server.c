@@ -407,8 +407,9 @@ TEST(a_crowd_of_the_silent_never_shuts_the_door)
 			hang_up(&f, dial_as(&f, 'e'));
 	}
 	assert_echo(friend);
-	/* Threads that are on their way back to the pool come on top. */
-	assert_in_range(most, 1, 3 * (8 + 4));
+	/* 8 places, the listener, those that leave, one that is not joined,
+	 * and one of a sanitizer */
+	assert_in_range(most, 1, 8 + 1 + 5 + 1 + 1);
 	assert_int_equal(rejected(&f, REJECT_CONNECTIONS), 0);
 	end(&f);
 	assert_int_equal(fd_count(), fds);
