@@ -285,6 +285,11 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
+EXPECTED["0.12.0"] = {
+    "test_versions.py::test_the_library_has_the_number_of_this_version":
+        "it expects the version number of its own release",
+}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
 NOT_RUN = {
