@@ -13,7 +13,8 @@ from net import BIN, DEADLINE, PEER, SLOW, wait_until
 LIBRARY_CHAT = str(Path(__file__).parents[1] / "programs/library_chat.py")
 KEY, OTHER_KEY = "c" * 43 + "=", "g" * 43 + "="
 LONG_WAIT = 100 * SLOW
-OBEY_FILE_MODES = ["setpriv", "--bounding-set=-all"] if os.geteuid() == 0 else []
+# A second setpriv in the same command needs setpcap, which overrides no file mode.
+OBEY_FILE_MODES = ["setpriv", "--bounding-set=-all,+setpcap"] if os.geteuid() == 0 else []
 
 
 def as_environment(settings):
