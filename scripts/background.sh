@@ -58,6 +58,12 @@ await() {
 	done
 }
 
+# after NAME COMMAND...: awaits that stage, and runs the command if it has passed.
+after() {
+	await "$1"
+	if background_passed $((awaited - 1)); then "${@:2}"; fi
+}
+
 # Ends the run if a queued stage has failed.
 check_background() {
 	local index
