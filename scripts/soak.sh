@@ -36,7 +36,7 @@
 #   systemd     the manual's setup, rollouts, monitoring and maintenance, in containers
 #   podman      the Containerfile, the compose file and their manual; needs root
 #   platforms   i386; arm64 and armhf under qemu; musl; needs root and x86-64
-#   fresh       the two commands and the package on a fresh Debian machine
+#   fresh       the two commands and the package on fresh Debian machines; the demo without sudo
 #
 # The first failure is printed and ends it; what the parts print says how to
 # repeat it. exit status: 0 all passed, 1 something failed, 2 wrong usage.
@@ -292,7 +292,10 @@ figures() {
 
 coverage() { stage 'coverage' run scripts/coverage.sh; }
 systemd() { stage 'machines with systemd' run scripts/systemd.sh; }
-fresh() { stage 'a fresh machine' run scripts/fresh.sh; }
+fresh() {
+	stage 'a fresh machine' run scripts/fresh.sh
+	stage 'a user without sudo' run scripts/fresh.sh --no-sudo
+}
 
 podman() {
 	stage 'what Podman needs' run scripts/deps.sh --podman

@@ -1,9 +1,12 @@
 """The scripts: how they start daemons, and how they treat other systems and compilers."""
 
+import os
+import re
 import shlex
 import shutil
 
-from build_helpers import CC, ROOT
+import pytest
+from build_helpers import CC, ROOT, make, once
 from net import PEER, free_port
 
 LIBRARY = ROOT / "scripts/lib.sh"
@@ -67,3 +70,37 @@ def test_installing_on_arch_is_no_partial_upgrade(net):
                    env={**env, "CC": "false"})
     assert done.returncode == 1 and b"pacman -S --noconfirm --needed gcc" in done.stderr
     assert b"run pacman -Syu first" in done.stderr
+
+
+@pytest.mark.parametrize("sudo", [{}, {"sudo": "exit 1"}], ids=["absent", "refused"])
+def test_a_user_who_cannot_install_is_sent_to_the_recipe(net, sudo):
+    env = path_with(net, "bash uname dirname awk tr mktemp rm tail", id="echo 1000",
+                    **{"apt-get": "exit 1"}, **sudo)
+    done = net.run(str(ROOT / "scripts/deps.sh"), env={**env, "CC": "false"})
+    heading, page = re.search(r'see "(.*)" in (\S+)', done.stderr.decode()).groups()
+    assert done.returncode == 1 and f"\n## {heading}\n" in (ROOT / page).read_text()
+
+
+@pytest.mark.parametrize("variable", ["CPPFLAGS", "CFLAGS", "SODIUM_FLAGS", "UNUSED"])
+def test_a_header_is_found_wherever_make_finds_it(net, variable):
+    (net.directory / "xxhash.h").touch()
+    tools = path_with(net, "", **{
+        "pkg-config": 'case $2 in libxxhash) exit 1 ;; libsodium) echo "$SODIUM_FLAGS" ;; esac',
+        "bare-cc": f'case $* in *-E*) exec {shlex.join(CC)} -nostdinc "$@" ;; esac'})
+    done = net.run(str(ROOT / "scripts/deps.sh"), "--check", env={
+        "PATH": f"{tools['PATH']}:{os.environ['PATH']}", "CC": "bare-cc", "C_INCLUDE_PATH": "",
+        "CPATH": "", "CPPFLAGS": "", "CFLAGS": "", variable: "-I."})
+    assert (b"xxhash" in done.stderr) == (variable == "UNUSED"), done.stderr
+
+
+@once
+def test_a_second_installation_replaces_no_file_from_a_pipe(net, tmp_path, monkeypatch):
+    """The install of uutils fails at that."""
+    tools = path_with(net, "", install='[ -p "$4" ] && [ -e "$5" ] && exit 1\n'
+                      f'exec {shutil.which("install")} "$@"')
+    monkeypatch.setenv("PATH", tools["PATH"], prepend=":")
+    make(tmp_path, "install", DESTDIR=tmp_path / "stage")
+    unit = next(tmp_path.glob("stage/**/peer@.service"))
+    unit.write_text("")
+    make(tmp_path, "install", DESTDIR=tmp_path / "stage")
+    assert "ExecStart" in unit.read_text()
