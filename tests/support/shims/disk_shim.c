@@ -20,6 +20,7 @@
  *   disk.btrfs      the file system is btrfs. Setting the attribute NOCOW on
  * the directory creates disk.nocow; files inherit it, unless disk.cow exists
  *   disk.stale      the free space is reported as it was at the first look
+ *   disk.reserve    of 1000 blocks of 512 bytes, 300 are free, 50 only for root
  *   disk.pending    the process is killed after a sender's pending line
  *   disk.done       the process is killed before a sender's done line
  *
@@ -396,6 +397,12 @@ int statvfs(const char *file, struct statvfs *buf)
 
 	if (fd >= 0)
 		close(fd);
+	if (access("disk.reserve", F_OK) == 0) {
+		buf->f_frsize = 512;
+		buf->f_blocks = 1000;
+		buf->f_bfree = 300;
+		buf->f_bavail = 250;
+	}
 	if (result != 0 || access("disk.stale", F_OK) != 0)
 		return result;
 	if (first == 0)
