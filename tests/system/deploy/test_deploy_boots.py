@@ -1,5 +1,6 @@
 """A machine that forgets at each boot is recognized, and a missed release waits for its disk."""
 
+import os
 import shutil
 import subprocess
 
@@ -135,6 +136,39 @@ def test_a_reboot_counts_although_its_release_was_committed(net):
     wait_until(lambda: "forgets its state" in host.agent.err(), 30)
     wait_until(lambda: "other: applied" in host.agent.err(), 30)
     assert not fleet.app.exists()
+
+
+def set_up_anew(fleet, image):
+    """Gives the next boot a state with a mark that no boot has found or left."""
+    fleet.app.unlink(missing_ok=True)
+    thaw(fleet.first, image)
+    with open(fleet.first.directory / MARKS[0], "r+b") as file:
+        file.seek(56)
+        file.write(os.urandom(8))
+
+
+@pytest.mark.hosts
+def test_a_setup_at_each_boot_ends_a_loop_and_a_rebuilt_server_gets_the_release(net):
+    fleet = Solo(net)
+    host, image, systemd = fleet.first, fleet.work / "image", Systemd(fleet.work)
+    (host.directory / "notice.lock").touch()
+    freeze(host, image)
+    release = offer(fleet, "1", reload=systemd.reboot)
+    for _ in range(3):
+        assert systemd.start(host).wait(60) == 0
+        set_up_anew(fleet, image)
+    for _ in "the boot", "a restart of the agent":
+        systemd.start(host)
+        wait_until(lambda: "forgets its state" in host.agent.err(), 30)
+        host.stop_agent()
+    for _ in range(4):  # Each installation lasts across its reboot.
+        set_up_anew(fleet, image)
+        assert systemd.start(host).wait(60) == 0
+        age(host)
+        systemd.start(host)
+        wait_until(lambda: host.stored("tries") == {"app.a": f"0 {release.serial}"}, 30)
+        host.stop_agent()
+        assert fleet.app.read_text() == "1" and not host.stored("forgets")
 
 
 def test_only_a_missed_release_waits_for_its_disk(net):
