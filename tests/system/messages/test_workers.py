@@ -79,6 +79,24 @@ def test_a_command_that_ends_with_receive_is_repeated(till, crash):
     assert work(till, 1, "cat").stdout == b"b\n"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("signalled", ["receive", "all"])
+def test_a_script_has_a_second_between_sigterm_and_sigkill(till, signalled):
+    """The shell of --exec ends at once. Its script survives SIGTERM."""
+    (till.directory / "script").write_text(
+        "trap : TERM; echo $$; while :; do sleep 100 & wait; done")
+    till.send("a")
+    worker = till.pipeline("receive", "--exec", "sh script; true")
+    pid = int(wait_until(worker.lines)[0])
+    begun = time.monotonic()
+    worker.send_signal(signal.SIGTERM)
+    if signalled == "all":
+        os.killpg(os.getpgid(pid), signal.SIGTERM)
+    wait_until(lambda: procfs.has_ended(pid), 30)
+    assert time.monotonic() - begun > (5.99 if signalled == "receive" else 0.99)
+    assert worker.wait() == 0
+
+
 def test_a_stop_of_all_processes_is_no_failure(till):
     worker, pid, _ = busy_with_b(till)
     worker.send_signal(signal.SIGTERM)
