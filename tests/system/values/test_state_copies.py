@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import sqlite3
+import time
 
 import pytest
 from journal_host import bulk, numbered
@@ -80,3 +81,17 @@ def test_a_stop_gives_the_block_file_a_later_second_until_the_next_start(net):
     os.utime(blocks, (0, before + 3600))
     host.up()
     assert blocks.stat().st_mtime < before + 3600
+
+
+@pytest.mark.parametrize("name", ["messages.db", "messages.db-blocks", "values.db"])
+def test_a_stop_leaves_a_later_second_that_is_not_in_the_future(net, name):
+    host = single(net)
+    write(host, "new")
+    path = host.journal.with_name(name)
+    time.sleep(1.02 - time.time() % 1)
+    path.touch()
+    begun, before = time.time(), int(path.stat().st_mtime)
+    host.down()
+    ended = time.time()
+    assert int(path.stat().st_mtime) > before
+    assert path.stat().st_mtime <= ended or ended - begun > 0.8  # a slow stop need not wait
