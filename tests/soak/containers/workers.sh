@@ -33,6 +33,10 @@ workers() {
 	install_package alpha "$package"
 	install_package beta "$package"
 	on alpha "$(guide 2 | sed 's/ beta gamma//; /gamma/d')"
+	on alpha 'seq 2001 2100 | seedpeer-peer send --confirm --expect 2'
+	install_worker mixed
+	eventually test -s "$WORK/beta/var/lib/private/worker/printed"
+	on beta 'systemctl kill --signal KILL worker; systemctl stop worker'
 	on alpha 'seq 1000 | seedpeer-peer send'
 	for mode in mixed control-group mixed control-group mixed; do
 		install_worker $mode
