@@ -44,6 +44,15 @@ def test_later_messages_wait_for_a_retry_and_values_do_not(net):
     expect(host, "value bad next")
 
 
+def test_doctor_notes_a_hook_while_it_is_retried(net):
+    host = failing(net)
+    note, = wait_until(lambda: host.diagnosis("hook"))
+    assert note["finding"] == "note" and "holds up all messages" in note["text"]
+    (host.directory / "up").touch()
+    expect(host, "bad next")
+    assert not host.diagnosis("hook")
+
+
 def test_a_retry_holds_only_one_place(net):
     expect(failing(net, hooks__at_once=2), "next")
 
