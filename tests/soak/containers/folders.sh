@@ -54,6 +54,26 @@ publish_folder() {
 	serves_folder beta "${@:2}"
 }
 
+# A hook replaces files that nginx's user reads through the folder's ACL, or its group.
+download_for_a_service() {
+	local version
+	on beta 'install -d -o seedpeer -g www-data -m 2750 /srv/media/group
+		install -d -o seedpeer -m 750 /srv/media/acl'
+	setfacl -m u:33:rx,d:u:33:rx "$WORK/beta/srv/media/acl"
+	printf '%s\n' '#!/bin/sh -e' 'seedpeer-peer download cert /srv/media/'{acl,group}/cert |
+		install /dev/stdin "$WORK/beta/etc/seedpeer/on-cert"
+	on beta 'sed -i "s|^value = .*|value = /etc/seedpeer/on-cert|
+			s|^value_keys = .*|value_keys = file~cert|" /etc/seedpeer/config.ini
+		systemctl restart seedpeer-peer@any'
+	eventually on_all 'seedpeer-peer query ping --all --expect 3'
+	for version in 1 2 3 4; do
+		on beta "echo $version | seedpeer-peer upload - cert --applied"
+		on beta 'runuser -u www-data cat /srv/media/acl/cert /srv/media/group/cert' |
+			diff - <(printf '%s\n' $version $version)
+	done
+	echo '== the service could read all four versions'
+}
+
 folders() {
 	local film='head -c 3M /dev/urandom >films/a.mp4'
 	[ "$(dpkg --print-architecture)" = amd64 ] || { echo '== folders needs amd64'; return; }
@@ -74,4 +94,5 @@ folders() {
 	as_ann 'seedpeer-peer delete --mirror media --confirm --all' shop17
 	on_all 'ls -A /var/lib/seedpeer/peer-any/files | diff /dev/null -'
 	serves_folder alpha beta
+	download_for_a_service
 }
