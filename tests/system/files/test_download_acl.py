@@ -119,7 +119,7 @@ def test_a_service_reads_every_version_that_a_sandboxed_hook_writes(machine, acc
     (machine.directory / "install").write_text(f"""umask 027; exec 2>>said
         case $SEEDPEER_FILE_NAME in
         cert) {PEER} download cert www/cert ;;
-        site) {PEER} download --mirror site www/site ;;
+        site) {PEER} download --mirror site www ;;
         esac""")
     enter_sandbox(machine)
     machine.restart(hooks__value="sh install", hooks__value_keys="file~cert file~site")
@@ -127,6 +127,6 @@ def test_a_service_reads_every_version_that_a_sandboxed_hook_writes(machine, acc
         (source / "deep/page").write_bytes(version)
         machine.succeeds("upload", "-", "cert", "--applied", input=version)
         machine.succeeds("upload", "--mirror", source, "site", "--applied")
-        assert subprocess.check_output(["cat", "cert", "site/current/deep/page"], cwd=www,
+        assert subprocess.check_output(["cat", "cert", "current/deep/page"], cwd=www,
                                        user=33, group=33, extra_groups=[]) == version * 2
     assert "warning" not in (machine.directory / "said").read_text()
