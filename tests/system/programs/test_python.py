@@ -143,7 +143,8 @@ def test_tasks_share_a_peer_and_may_be_cancelled(seedpeer):
 def test_a_forgotten_peer_flushes_and_leaves(net, seedpeer, start):
     reader = start(seed="node1")
     wait_until(net.known)  # the last flush has little time
-    seedpeer.Peer().send("last")
+    with pytest.warns(RuntimeWarning, match="garbage collected"):
+        seedpeer.Peer().send("last")
     assert reader.receive(T).data == b"last"
     wait_until(lambda: not reader.ask("peers"))
 
