@@ -69,7 +69,7 @@ static bool is_idle(void *ctx)
 static void begin(struct fixture *f)
 {
 	struct resume_options o = {
-		"printed", f->output_fd, 0, 0, is_idle, NULL
+		"printed", f->output_fd, .is_idle = is_idle
 	};
 	struct buf why = { 0 };
 
