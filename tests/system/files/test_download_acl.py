@@ -72,7 +72,7 @@ def test_the_default_acl_stands_in_unless_the_group_would_gain(machine):
     path = machine.directory / "keys/key"
     path.parent.mkdir()
     default = set_acl(path.parent, DEFAULT, 33, group=4)
-    for group, acls, warning in (4, [default], b""), (6, [default], b"its folder"), (0, [], b"none"):
+    for group, acls, warning in (4, [default], b""), (6, [default], b"that of"), (0, [], b"none"):
         path.write_text("old")
         set_acl(path, ACCESS, 33, group)
         said = machine.succeeds("download", "key", path).stderr
@@ -83,7 +83,7 @@ def test_the_default_acl_stands_in_unless_the_group_would_gain(machine):
 
 @pytest.mark.root
 def test_a_group_that_loses_access_causes_a_warning(machine):
-    """The machine's commands lack the capability to change a file's group."""
+    """The machine's commands lack the capability to choose any group."""
     path = machine.directory / "keys/key"
     path.parent.mkdir()
 
@@ -95,6 +95,9 @@ def test_a_group_that_loses_access_causes_a_warning(machine):
         return b"setgid" in machine.succeeds("download", "key", path).stderr
 
     assert [warns(mode) for mode in (0o640, 0o664, 0o644, 0o600)] == [True, True, False, False]
+    machine.prefix[:0] = ["setpriv", "--groups=33"]
+    assert not warns(0o640) and path.stat().st_gid == 33
+    del machine.prefix[:2]
     for group in 33, 34:
         write_acl(path.parent, DEFAULT,
                   (1, 7, -1), (4, 0, -1), (8, 4, group), (16, 7, -1), (32, 0, -1))

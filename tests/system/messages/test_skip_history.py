@@ -29,6 +29,10 @@ def expect(host, lines, *options):
     assert not re.search(b"warning|damaged|lost|miss", done.stderr)
 
 
+def sealed(line):
+    return f"{line}{hashlib.blake2b(line.encode(), digest_size=16).hexdigest()[:8]}\n"
+
+
 def send_history(host, lines):
     """Ages are rounded to milliseconds, so another command separates it from the next start."""
     host.send(lines)
@@ -68,8 +72,10 @@ def test_a_checkpoint_keeps_its_history_and_only_workers_warn_of_catch_up(net):
     expect(host, ["b"], *SKIP, *NO_CATCH_UP)
     done = host.run("receive", *RESUME, *NO_CATCH_UP, "--count", "1")
     assert (done.stdout, done.stderr) == (b"c\n", b"")
-    (host.directory / "marks/printed").write_text("damaged\n")
-    assert host.run("receive", *SKIP, "--count", "1").stdout == b"a\n"
+    for head in sealed("seedpeer-printed-1 x "), "seedpeer-printed-1 1 1 00000000\n":
+        (host.directory / "marks/printed").write_text(head)
+        done = host.run("receive", *SKIP, "--count", "1")
+        assert done.stdout == b"a\n" and b"damaged" in done.stderr
 
 
 @pytest.mark.parametrize("options", [["--skip-history"], NO_CATCH_UP])
@@ -105,6 +111,5 @@ def test_a_clock_that_was_set_back_skips_nothing(net, reboots):
     if reboots:
         start_ms, boot = int(start_ms) + 10**6, int(boot) + 1
     head = f"{name} {time.time_ns() // 10**6} {until} {start_ms} {boot} "
-    seal = hashlib.blake2b(head.encode(), digest_size=16).hexdigest()[:8]
-    file.write_text(f"{head}{seal}\n{ranges}")
+    file.write_text(sealed(head) + ranges)
     expect(host, ["new"], *SKIP)

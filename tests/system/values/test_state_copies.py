@@ -95,3 +95,11 @@ def test_a_stop_leaves_a_later_second_that_is_not_in_the_future(net, name):
     ended = time.time()
     assert int(path.stat().st_mtime) > before
     assert path.stat().st_mtime <= ended or ended - begun > 0.8  # a slow stop need not wait
+
+
+def test_a_stop_does_not_wait_for_the_time_of_a_clock_that_was_set_back(net):
+    host = single(net)
+    host.send(bulk(2))
+    os.utime(host.blocks, (0, time.time() + 3600))
+    host.down()
+    assert host.blocks.stat().st_mtime > time.time()

@@ -237,6 +237,10 @@ OPTIONS_TEST(print_config_names_what_set_a_value)
 		  "; set by --no-color\ncolor = never\n" },
 		{ " --receive --since-last --set peer.state_dir=s",
 		  "; set by --since-last\ncatch_up = yes\n" },
+		{ " --receive --skip-history",
+		  "; set by --skip-history\ncatch_up = no\n" },
+		{ " --set gossip.catch_up=no",
+		  "; set by --set gossip.catch_up\ncatch_up = no\n" },
 		{ "", "; set by environment SEEDPEER_LOG_LEVEL\n"
 		      "level = warn\n" },
 		{ "", "; derived\ndirectory = /run/x\n" },
