@@ -41,7 +41,7 @@ def test_a_failure_ends_the_run_and_the_next_gets_the_message_again(till):
     till.send("abc")
     (till.directory / "fail.b").touch()
     for command, printed, why in ((WORK, b"a\nb\n", "status 1"), ("./none", b"", "status 127"),
-                                  ("cat; kill $$", b"b\n", "signal 15")):
+                                  ("cat; sleep 999 & kill $$", b"b\n", "signal 15")):
         done = work(till, 2, command)
         assert (done.returncode, done.stdout) == (1, printed)
         assert f"{why}, for {till.listen} seq 2" in done.stderr.decode()
