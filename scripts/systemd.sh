@@ -22,6 +22,7 @@
 #   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
+#   systems      this Debian and Debian testing: a package for each, a wrong one, a change of system
 #   images       an overlay in RAM and a read-only root: five boots, pushes, a new key
 #   libraries    one push upgrades all packages of 0.11.0, and back, with its target and today's
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
@@ -51,6 +52,7 @@ umask 022
 . tests/soak/containers/repairs.sh
 . tests/soak/containers/restrictive.sh
 . tests/soak/containers/shops.sh
+. tests/soak/containers/systems.sh
 . tests/soak/containers/workers.sh
 
 # section PAGE HEADING: its text, up to the next heading.
@@ -807,7 +809,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|owners|folders|restrictive|boards|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|owners|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

@@ -4,12 +4,9 @@
 # shellcheck disable=SC2016 # the shells in the containers expand them
 # shellcheck disable=SC2154 # scripts/systemd.sh sets package
 
-# install_board_base: it has the same ssh keys as the other machines.
 install_board_base() {
 	SEEDPEER_ARCH=i386 install_base base-i386
-	configure_base base-i386
-	cp -a "$WORK"/base/root/.ssh "$WORK/base-i386/root"
-	cp -a "$WORK"/base/etc/ssh/ssh_host_* "$WORK/base-i386/etc/ssh"
+	configure_other_base base-i386
 	chroot "$WORK/base-i386" dpkg --add-architecture amd64
 }
 
@@ -18,9 +15,9 @@ board_package() {
 		packaging/debian/build.sh "$(dpkg-deb -f "$package" Version)" "$WORK"
 }
 
-# offer_later PACKAGE SUFFIX: puts a later version of it into ann's folder `packages`.
+# offer_later PACKAGE SUFFIX [FOLDER]: puts a later version of it into ann's folder (`packages`).
 offer_later() {
-	local tree=$WORK/later folder=$WORK/alpha/home/ann/packages
+	local tree=$WORK/later folder=$WORK/alpha/home/ann/${3-packages}
 	rm -rf "$tree"
 	dpkg-deb -R "$1" "$tree"
 	sed -i "/^Version/s/\$/$2/" "$tree/DEBIAN/control"

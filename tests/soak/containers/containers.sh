@@ -70,6 +70,13 @@ configure_base() {
 		sed "s/^/* /" /etc/ssh/ssh_host_ed25519_key.pub >known_hosts'
 }
 
+# configure_other_base DIRECTORY: it gets the same ssh keys as base.
+configure_other_base() {
+	configure_base "$1"
+	cp -a "$WORK"/base/root/.ssh "$WORK/$1/root"
+	cp -a "$WORK"/base/etc/ssh/ssh_host_* "$WORK/$1/etc/ssh"
+}
+
 interface_address() {
 	case $NETWORK in
 	cloud) echo "10.0.0.${ADDRESSES[$1]##*.}" ;;
@@ -155,13 +162,18 @@ cgroups() {
 
 exec_container() {
 	local group image=() libraries=("$WORK"/base/usr/lib/*-linux-*/systemd)
+	local mounts='mount -t tmpfs tmpfs /run'
+	# The systemd of Debian testing needs the unified hierarchy, so its container sees only that.
+	if [ "${BASES[$1]-}" = base-testing ] && [ -d /sys/fs/cgroup/unified ]; then
+		mounts+='; mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup'
+	fi
 	# An image's /partition stays writable.
 	[ -z "${ROOTS[$1]-}" ] || image=("${ROOTS[$1]}" --bind="$WORK/$1.partition:/partition")
 	for group in $(cgroups "$1"); do
 		mkdir -p "$group"
 		echo $BASHPID >"$group/cgroup.procs"
 	done
-	exec nsenter -t "$bridge" -n unshare -m sh -ec 'mount -t tmpfs tmpfs /run; exec "$@"' sh \
+	exec nsenter -t "$bridge" -n unshare -m sh -ec "$mounts"'; exec "$@"' sh \
 		env LD_LIBRARY_PATH="${libraries[0]}" "$WORK/base/usr/bin/systemd-nspawn" \
 		-D "$WORK/$1" --boot --network-bridge="${BRIDGES[$1]-br0}" --register=no --keep-unit \
 		--link-journal=no --resolv-conf=off --console=read-only "${image[@]}"

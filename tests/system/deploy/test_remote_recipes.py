@@ -14,7 +14,8 @@ pytestmark = [once, pytest.mark.slow]
 
 LOST = ["A lost machine", "Undoing an exclusion", "Signing on a laptop", "A leaked join file",
         "A retired machine"]
-DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command"]
+DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command",
+            "Tagging machines with their system"]
 
 
 class Operator:
@@ -81,7 +82,7 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
 
 
 def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
-    seeds, settings, command = DEPLOYED
+    seeds, settings, command, tagging = DEPLOYED
     ann = Operator(net, monkeypatch, "edge18")
     edge = ann.site.first
     before = edge.file("config.ini")
@@ -94,6 +95,10 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
     assert edge.file("config.ini") == before
     ann.type("seedpeer-peer put banner sale --applied")
     assert edge.file("banner") == "sale"
+    for system in "bookworm", "forky":
+        (net.directory / "os-release").write_text(f"VERSION_CODENAME={system}\n")
+        ann.follow(tagging, {"/etc/os-release": net.directory / "os-release"})
+        assert f"\ntags = role=edge,system={system}\n" in ann.type("seedpeer-peer print-config")
 
     addresses = {name: f"{net.host}:{free_port(net.host)}" for name in ("beta", "gamma", "delta")}
     names = {"alpha": net.seeds[0], **addresses}
