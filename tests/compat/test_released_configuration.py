@@ -22,13 +22,14 @@ VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where
           "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web",
           "DURATION": "1h", "KEY": "a.b", "KEY VALUE": "a.b text", "[PATTERN...]": "a.>",
           "VALUE": "text", "PATTERN...": "a.>", "NAME...": "web1 web2",
-          "[MESSAGE...]": "a b", "NAME [DATA]": "uptime a"}
+          "[MESSAGE...]": "a b", "NAME [DATA]": "uptime a", "COMMAND": "true"}
 # Options that are valid only beside others.
 NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
          "ttl": ["--send"], "all": ["--members"], "no-cancel": ["--query", "uptime"],
          "machine": ["--members"], "current": ["--members", "--follow"],
          "default": ["--get", "a.b"], "matching": ["--delete"], "batch": ["--query", "uptime"],
          "await-restart": ["--query", "uptime"], "previous": ["download", "a"],
+         "mirror": ["--delete", "a"], "exec": ["--receive"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
