@@ -109,3 +109,19 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
         "beta", "delta"]
 
     assert "Mounted on" in ann.follow(command)
+
+
+def test_tagging_keeps_the_own_tags_of_a_machine_and_causes_no_warning(net, monkeypatch):
+    ann = Operator(net, monkeypatch, "edge18")
+    edge, release = ann.site.first, net.directory / "os-release"
+    release.write_text("VERSION_CODENAME=forky\n")
+    untagged = re.sub(r"(?m)^tags =.*", "", edge.file("config.ini"))
+    for lines, kept, status in (("  tags\t= role=db", "role=db,", 0),
+                                ("", "", 0),
+                                ('tags = "a=b,c=d" # why\n[queries]\ntags = ls', "a=b,c=d,", 0),
+                                ("tags = system=till", "a=b,c=d,", 1)):
+        edge.write("config.ini", f"{untagged}\n[peer]\n{lines}\n")
+        ann.follow(DEPLOYED[-1], {"/etc/os-release": release,
+                                  "seedpeer-deploy push": "! " * status + "seedpeer-deploy push"})
+        assert f"\ntags = {kept}system=forky\n" in ann.type("seedpeer-peer print-config")
+        assert ann.type("seedpeer-peer print-config 2>&1 >/dev/null") == ""
