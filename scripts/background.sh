@@ -20,6 +20,8 @@ background_job() {
 	set +m
 	until [ "$index" = 0 ] || background_done $((index - 1)); do
 		kill -0 $$ || return
+		# It leaves no status if it is killed, or if the disk is full.
+		! has_ended "${background_pids[index - 1]}" || break
 		sleep 0.5
 	done
 	("$@") || code=$?

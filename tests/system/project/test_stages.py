@@ -1,5 +1,7 @@
 """A run of scripts/test.sh reports its failed stages, and fails if there is one."""
 
+import os
+
 import pytest
 from build_helpers import ROOT, once
 
@@ -41,3 +43,41 @@ def test_the_inputs_of_all_fuzz_targets_run_after_a_failure(net):
     status, output, _ = run_stages(net, "wrap=(false); stage inputs replay none")
     assert status == 1
     assert {pack.stem for pack in ROOT.glob("tests/fuzz/corpus/*.pack")} < set(output.split())
+
+
+def test_a_failed_unit_program_fails_the_run_and_stops_no_other(net):
+    status, output, failed = run_stages(net, """keep_going=yes wrap=(sh -c 'exit 255')
+        stage units unit none test_{1..12}""")
+    assert (status, failed) == (1, ["units"]) and output.count("exit status 255") == 12
+
+
+def test_a_failed_pytest_fails_the_run(net):
+    status, _, failed = run_stages(net, """keep_going=yes
+        python=false stage a processes none
+        python=true stage b processes none""")
+    assert (status, failed) == (1, ["a"])
+
+
+def test_a_leftover_process_fails_only_its_own_stage(net):
+    status, _, failed = run_stages(net, """keep_going=yes
+        leak() { sleep 100 & until ! none_marked; do :; done; (wait_for() { false; }; "$@"); }
+        stage a leak nothing_left
+        stage b nothing_left""")
+    assert (status, failed) == (1, ["a"])
+
+
+@pytest.mark.skipif(not os.path.exists("/usr/lib/ccache/gcc"), reason="needs Debian's ccache")
+@pytest.mark.parametrize("writable", [True, False])
+def test_ccache_is_used_only_if_it_can_write(net, writable):
+    status, output, _ = run_stages(net, f"""unset XDG_RUNTIME_DIR "${{!CCACHE_@}}"
+        export PATH=/usr/bin:/bin CCACHE_DIR={"$logs/cache" if writable else "/proc"}
+        export CCACHE_TEMPDIR=$CCACHE_DIR/tmp
+        use_ccache; command -v gcc""")
+    assert status == 0 and ("ccache/gcc" in output) == writable
+
+
+def test_a_background_stage_that_leaves_no_status_blocks_no_other(net):
+    status, output, failed = run_stages(net, """keep_going=yes
+        background killed sleep 100; background next echo reached
+        kill -KILL -- "-${background_pids[0]}" """)
+    assert (status, failed) == (1, ["killed (background)"]) and "reached" in output
