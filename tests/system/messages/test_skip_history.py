@@ -6,7 +6,8 @@ import signal
 import time
 
 import pytest
-from journal_host import cut_off, numbered, single
+from fixtures import preloaded
+from journal_host import cut_off, numbered, pair, single
 from net import wait_until
 
 RESUME = "--since-last", "--set", "peer.state_dir=marks"
@@ -31,6 +32,14 @@ def expect(host, lines, *options):
 
 def sealed(line):
     return f"{line}{hashlib.blake2b(line.encode(), digest_size=16).hexdigest()[:8]}\n"
+
+
+def age_start(file):
+    """Moves the start a minute back, after which skipping may end."""
+    head, _, ranges = file.read_text().partition("\n")
+    name, since, until, start_ms, boot, _ = head.split()
+    start_ms = max(int(start_ms) - 60000, 0)
+    file.write_text(sealed(f"{name} {since} {until} {start_ms} {boot} ") + ranges)
 
 
 def send_history(host, lines):
@@ -62,6 +71,63 @@ def test_history_that_arrives_in_a_later_run_is_skipped(net):
     other.send(["new"])
     wait_until(lambda: host.status()["store_messages"] == 2, 60)
     expect(host, ["new"], *RESUME)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("role", ["client", "member", "restarted"])
+def test_a_worker_that_has_caught_up_runs_a_job_that_looks_older_than_its_start(net, clock, role):
+    """The other machine's clocks gain an hour, as they do while a virtual machine is paused."""
+    host, other, _ = pair(net)
+    other.down()
+    other.env, file = clock.env, host.directory / "marks/printed"
+    other.up().wait_status(neighbors=1)
+    send_history(host, ["old"])
+    start_and_kill(host, lines=2)
+    age_start(file)
+    options = ("--set", "control.clients=no") * (role == "member")
+    worker = host.pipeline("receive", *SKIP, "--exec", "cat", *options)
+    wait_until(lambda: file.read_text().partition("\n")[0].count(" ") == 3, 30)
+    if role == "restarted":
+        worker.kill()
+    other.down()
+    for process in [host.process] + [worker] * (role == "member"):
+        process.send_signal(signal.SIGSTOP)
+    other.up().run("send", "new", "--wait", "1")
+    other.wait_status(store_messages=2)
+    clock(3600, uptime=3600)
+    host.process.send_signal(signal.SIGCONT)
+    if role == "restarted":
+        worker = host.pipeline("receive", *SKIP, "--exec", "cat")
+    worker.send_signal(signal.SIGCONT)
+    assert wait_until(worker.lines, 60) == [b"new"]
+
+
+@pytest.mark.slow
+def test_without_a_neighbor_the_history_is_synced_and_skipping_continues(net):
+    host = single(net)
+    file, unheld = host.directory / "marks/printed", host.directory / "disk.unheld"
+    send_history(host, ["old"])
+    start_and_kill(host, lines=2)
+    age_start(file)
+    unheld.mkdir()
+    file.with_suffix(".stall").touch()
+    env = {**preloaded("disk_shim", host.directory), "DISK_SHIM_FILE": "printed"}
+    host.prefix += map("=".join, env.items())
+    host.pipeline("receive", *SKIP)
+    wait_until(lambda: not unheld.exists(), 30)
+    file.with_suffix(".stall").unlink()
+    assert file.read_text().partition("\n")[0].count(" ") == 5
+
+
+def test_a_clock_that_jumps_ahead_while_the_daemon_is_down_skips_nothing(net, clock):
+    host = single(net)
+    start_and_kill(host)
+    host.send(["new"])
+    host.down()
+    clock(3600)
+    host.env = clock.env
+    done = host.up().run("receive", *SKIP, "--count", "1", "--wait", "20", env=clock.env)
+    assert done.stdout == b"new\n"
 
 
 def test_a_checkpoint_keeps_its_history_and_only_workers_warn_of_catch_up(net):
