@@ -81,6 +81,21 @@ def test_the_default_acl_stands_in_unless_the_group_would_gain(machine):
         assert path.stat().st_mode & 0o777 == (0o660 if acls else 0o600)
 
 
+def test_the_group_gains_nothing_by_an_entry_under_its_name(machine):
+    enter_sandbox(machine)
+    path = machine.directory / "keys/key"
+    path.parent.mkdir()
+    default = write_acl(path.parent, DEFAULT, (1, 6, -1), (2, 6, 33), (4, 0, -1),
+                        (8, 4, os.getgid()), (16, 6, -1), (32, 0, -1))
+    path.touch()
+    machine.succeeds("download", "key", path)
+    assert os.getxattr(path, ACCESS) == default
+    path.write_text("old")
+    set_acl(path, ACCESS, 33)
+    machine.succeeds("download", "key", path)
+    assert path.stat().st_mode & 0o777 == 0o600
+
+
 @pytest.mark.root
 def test_a_group_that_loses_access_causes_a_warning(machine):
     """The machine's commands lack the capability to choose any group."""
