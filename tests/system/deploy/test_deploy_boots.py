@@ -171,6 +171,25 @@ def test_a_setup_at_each_boot_ends_a_loop_and_a_rebuilt_server_gets_the_release(
         assert fleet.app.read_text() == "1" and not host.stored("forgets")
 
 
+def test_a_renewal_remembers_that_a_release_needs_no_reboot(net):
+    fleet = Solo(net)
+    host, image, hold = fleet.first, fleet.work / "image", fleet.work / "hold"
+    (host.directory / "notice.lock").touch()
+    freeze(host, image)
+    release = offer(fleet, "1", reload=f"while [ -e {hold} ]; do sleep 0.05; done")
+    for tries in None, "2", "0":
+        hold.touch()
+        host.start_agent(wait=True)
+        wait_until(fleet.app.exists, 30)
+        during = host.stored("tries").get("app.a")
+        hold.unlink()
+        assert (during and during.split()[0]) == tries
+        wait_until(lambda: "app: applied" in host.agent.err(), 30)
+        host.stop_agent()
+        set_up_anew(fleet, image)
+    assert host.stored("tries") == {"app.a": f"0 {release.serial}"}
+
+
 def test_only_a_missed_release_waits_for_its_disk(net):
     fleet = Solo(net)
     host, disk, away = fleet.first, fleet.root / "disk", fleet.work / "away"

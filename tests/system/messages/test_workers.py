@@ -86,7 +86,8 @@ def test_a_script_has_a_second_between_sigterm_and_sigkill(till, signalled):
     (till.directory / "script").write_text(
         "trap : TERM; echo $$; while :; do sleep 100 & wait; done")
     till.send("a")
-    worker = till.pipeline("receive", "--exec", "sh script; true")
+    own_group = "timeout 100 " * (signalled == "receive")
+    worker = till.pipeline("receive", "--exec", f"{own_group}sh script; true")
     pid = int(wait_until(worker.lines)[0])
     begun = time.monotonic()
     worker.send_signal(signal.SIGTERM)
