@@ -67,18 +67,20 @@ def test_the_group_gains_nothing_if_the_acl_cannot_be_copied(machine):
         assert (path.read_text(), path.stat().st_mode & 0o777) == ("new", mode)
 
 
-def test_the_default_acl_stands_in_unless_the_group_would_gain(machine):
+def test_the_default_acl_stands_in_unless_it_changes_the_group_or_lifts_a_denial(machine):
     enter_sandbox(machine)
     path = machine.directory / "keys/key"
     path.parent.mkdir()
     default = set_acl(path.parent, DEFAULT, 33, group=4)
-    for group, acls, warning in (4, [default], b""), (6, [default], b"that of"), (0, [], b"none"):
+    for user, group, acls, warning in ((6, 4, [default], b""), (4, 4, [default], b"that of"),
+                                       (6, 0, [], b"none"), (6, 6, [], b"none"),
+                                       (0, 4, [], b"none")):
         path.write_text("old")
-        set_acl(path, ACCESS, 33, group)
+        write_acl(path, ACCESS, (1, 6, -1), (2, user, 33), (4, group, -1), (16, 6, -1), (32, 0, -1))
         said = machine.succeeds("download", "key", path).stderr
         assert warning in said and bool(said) == bool(warning)
         assert [os.getxattr(path, name) for name in os.listxattr(path) if name == ACCESS] == acls
-        assert path.stat().st_mode & 0o777 == (0o660 if acls else 0o600)
+        assert path.stat().st_mode & 0o777 == (0o660 if acls else 0o600 | group << 3)
 
 
 def test_the_group_gains_nothing_by_an_entry_under_its_name(machine):
