@@ -130,14 +130,17 @@ def test_a_clock_that_jumps_ahead_while_the_daemon_is_down_skips_nothing(net, cl
     assert done.stdout == b"new\n"
 
 
-def test_a_checkpoint_keeps_its_history_and_only_workers_warn_of_catch_up(net):
+def test_a_checkpoint_keeps_its_history_and_only_new_workers_warn_of_catch_up(net):
     host = single(net)
     send_history(host, list("abcd"))
     done = host.run("receive", *RESUME, *NO_CATCH_UP, "--exec", "cat", "--count", "1")
     assert done.stdout == b"a\n" and b"ignores catch_up = no" in done.stderr
     expect(host, ["b"], *SKIP, *NO_CATCH_UP)
-    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--count", "1")
+    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--exec", "cat", "--count", "1")
     assert (done.stdout, done.stderr) == (b"c\n", b"")
+    (host.directory / "marks/printed").unlink()
+    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--count", "1")
+    assert (done.stdout, done.stderr) == (b"a\n", b"")
     for head in sealed("seedpeer-printed-1 x "), "seedpeer-printed-1 1 1 00000000\n":
         (host.directory / "marks/printed").write_text(head)
         done = host.run("receive", *SKIP, "--count", "1")

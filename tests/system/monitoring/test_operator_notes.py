@@ -12,6 +12,7 @@ def test_a_failed_confirmation_says_that_the_message_is_published(net):
 
     def send(*options):
         done = host.run("send", "--confirm", "job", *options)
+        assert b"the input itself" not in done.stderr.splitlines()[-1]
         return done.returncode, b"the input itself is published" in done.stderr
 
     wait_until(lambda: host.listen in net.known())
@@ -44,6 +45,6 @@ def test_only_the_daemon_check_and_doctor_warn_of_a_doubtful_command(net):
         return host.run(*words, env={"SEEDPEER_QUERIES_Y": command}).stderr.decode().count(warning)
 
     assert host.process.err().count(warning) == 2
-    assert warnings("check") == warnings("doctor") == 3
+    assert warnings("check") == warnings("--check", "--receive") == warnings("doctor") == 3
     assert warnings("send", "a") == warnings("get", "a") == warnings("print-config") == 0
     assert warnings("print-config", "--set", f"hooks.lost={command}") == 1
