@@ -96,3 +96,14 @@ void payload64_add(struct buf *b, const void *bytes, size_t n)
 	payload64_encode(bytes, n, b->data + b->len);
 	b->len += payload64_size(n);
 }
+
+void payload64_json(struct buf *b, const void *bytes, size_t n, bool base64)
+{
+	if (!base64) {
+		buf_json(b, bytes, n);
+		return;
+	}
+	buf_char(b, '"');
+	payload64_add(b, bytes, n);
+	buf_str(b, "\",\"encoding\":\"base64\"");
+}

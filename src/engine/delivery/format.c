@@ -8,17 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-void output_json_data(struct buf *b, struct bytes data, bool base64)
-{
-	if (!base64) {
-		buf_json(b, data.at, data.n);
-		return;
-	}
-	buf_char(b, '"');
-	payload64_add(b, data.at, data.n);
-	buf_str(b, "\",\"encoding\":\"base64\"");
-}
-
 void output_json(struct buf *b, const struct slice *one, int hops)
 {
 	const struct batch *of = one->batch;
@@ -41,9 +30,8 @@ void output_json(struct buf *b, const struct slice *one, int hops)
 		buf_char(b, ',');
 	}
 	buf_str(b, "\"data\":");
-	output_json_data(b,
-			 (struct bytes){ m.message.data, m.message.data_bytes },
-			 m.message.base64);
+	payload64_json(b, m.message.data, m.message.data_bytes,
+		       m.message.base64);
 	if (of->key[0] != '\0')
 		buf_fmt(b, ",\"origin_key\":\"%s\"", of->key);
 	if (m.message.topic.n > 0)

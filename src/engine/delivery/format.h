@@ -13,9 +13,6 @@ void output_format(struct buf *b, const struct slice *one, bool json,
  * caller can add fields. */
 #define OUTPUT_NO_HOPS (-1) /* the hop count is unknown */
 void output_json(struct buf *b, const struct slice *one, int hops);
-/* Appends the value of "data", and the field "encoding" if it is needed.
- * Without base64 the bytes must be text. */
-void output_json_data(struct buf *b, struct bytes data, bool base64);
 /* Appends a gap as a line of JSON, or as a line for stderr. `nobody` is true if
  * no peer has the messages, and false if this process dropped them. */
 void output_format_gap(struct buf *b, const struct range *r, bool nobody,

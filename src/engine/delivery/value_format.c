@@ -1,6 +1,6 @@
 #include "engine/delivery/value_format.h"
 
-#include "engine/delivery/format.h"
+#include "base/payload64.h"
 #include "io/admin/prompt.h"
 #include "wire/codec.h"
 
@@ -21,8 +21,8 @@ static void format_json(struct buf *b, const struct record *r)
 	buf_json(b, r->key.at, r->key.n);
 	buf_str(b, r->deleted ? ",\"deleted\":true" : ",\"data\":");
 	if (!r->deleted)
-		output_json_data(b, r->data,
-				 codec_wants_base64(r->data.at, r->data.n));
+		payload64_json(b, r->data.at, r->data.n,
+			       codec_wants_base64(r->data.at, r->data.n));
 	buf_str(b, ",\"version\":");
 	buf_u64(b, r->version);
 	buf_str(b, ",\"writer\":");
