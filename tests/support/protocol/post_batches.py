@@ -1,0 +1,52 @@
+"""A sender of posts, written from docs/formats.md."""
+
+import base64
+import json
+import struct
+
+import client
+
+OLDEST, MAY_WAIT = 1, 2
+
+
+def post_id(run, seq):
+    return struct.pack(">IIQ", seq, 0, run)
+
+
+def batch(run, after, *posts, after_run=None, flags=0, name="readings", sender="shop"):
+    head = struct.pack(">QQQ", after, run if after_run is None else after_run, run)
+    return bytes([1, flags]) + f"{name}\0{sender}\0".encode() + head + b"".join(
+        post_id(run, seq) + seq.to_bytes(6, "big") + struct.pack(">BH", 0, len(data)) + data
+        for seq, data in enumerate(posts, after + 1))
+
+
+def offer(host, data, within_ms=60000):
+    """Sends a batch, and returns the connection for answer()."""
+    conn = client.Conn(host.listen, timeout=60)
+    conn.send_bytes(client.frame({"type": "Liveliness", "nonce": 1, "queries": True}))
+    conn.recv()
+    conn.send_bytes(client.frame({"type": "Query", "name": "ping", "within_ms": within_ms,
+                                  "data": base64.b64encode(data).decode(), "posts": True}))
+    return conn
+
+
+def answer(conn):
+    """Returns the mark as (run, seq), or "VERDICT: REASON"."""
+    with conn:
+        got = conn.recv().fields
+    if got["verdict"] != "ok":
+        return f"{got['verdict']}: {base64.b64decode(got.get('stderr', '')).decode()}"
+    version, seq, run, check = struct.unpack(">BQQ7s", base64.b64decode(got["data"]))
+    assert (version, check) == (1, post_id(run, seq)[:7])
+    return run, seq
+
+
+def deliver(host, *what, **how):
+    return answer(offer(host, batch(*what, **how)))
+
+
+def collected(host, field="data"):
+    """That field of each line in the host's file `readings`."""
+    path = host.directory / "readings"
+    lines = path.read_bytes().splitlines() if path.exists() else []
+    return [json.loads(line).get(field) for line in lines]
