@@ -1,0 +1,64 @@
+"""Which member gets a batch, and what its sender learns."""
+
+import client
+import pytest
+from machine_helpers import gather, machine, switch_off
+from net import wait_until
+from post_batches import collected
+
+HANDLER = {"queries__post/readings": "tee -a readings"}
+CONFIRM = ["--confirm", "--wait=60"]
+
+
+@pytest.fixture
+def pair(net):
+    net.start_seeds(1)
+    return gather(net, machine(net, "shop"), machine(net, "office", **HANDLER))
+
+
+def post(shop, *words):
+    done = shop.run("post", "readings", "--machine=office", *words)
+    assert done.returncode == 0, done.stderr
+
+
+def claims_unique(host):
+    with client.Conn(host.listen) as conn:
+        conn.send_bytes(client.frame(
+            {"type": "Liveliness", "nonce": 1, "queries": True, "keeps": True}))
+        return "unique" in conn.recv().fields
+
+
+def wait_trouble(shop, end):
+    wait_until(lambda: shop.ask("to", "posts")[0]["trouble"].endswith(end), 60, end)
+
+
+def test_a_pipeline_with_the_collectors_name_is_no_obstacle(net, pair):
+    shop, office = pair
+    pipeline = net.peer("--receive", settings={"peer.name": "office"}, wait=True)
+    wait_until(lambda: pipeline.address in net.known())
+    post(shop, "a", *CONFIRM)
+    assert collected(office) == ["a"]
+
+
+def test_two_collectors_of_one_name_get_nothing(net, pair):
+    shop, office = pair
+    twin = machine(net, "twin", peer__name="office", **HANDLER).up()
+    wait_until(lambda: len(shop.ask("query", "ping", "--machine=office")) == 2)
+    wait_until(lambda: not any(map(claims_unique, (office, twin))), 60)
+    post(shop, "a")
+    wait_trouble(shop, "2 members have that name")
+    assert collected(office) == collected(twin) == []
+    twin.down()
+    post(shop, "b", *CONFIRM)
+    assert collected(office) == ["a", "b"]
+
+
+def test_the_sender_learns_the_end_of_a_complaint_and_an_absence(net, pair):
+    shop, office = pair
+    (office.directory / "handler").write_text(r"seq 999 >&2; printf 'bad\033\n' >&2; exit 3")
+    office.reload(**dict.fromkeys(HANDLER, "sh handler"))
+    post(shop, "a")
+    wait_trouble(shop, r"999\nbad\x1b")
+    assert shop.ask("to", "posts")[0]["trouble"].startswith("failed (status 3): ...")
+    switch_off(net, office)
+    wait_trouble(shop, "absent")
