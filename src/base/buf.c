@@ -279,6 +279,17 @@ void buf_json(struct buf *b, const void *bytes, size_t n)
 		escape_line_breakers(b, start);
 }
 
+size_t buf_json_size(const void *bytes, size_t n)
+{
+	const unsigned char *p = bytes;
+	size_t size = json_size(bytes, n);
+
+	for (size_t i = 0; i < n; i++)
+		if (line_breaker(p + i, n - i) != 0)
+			size += p[i] == 0xc2 ? 4 : 3;
+	return size;
+}
+
 void buf_json_after(struct buf *b, const char *prefix, const char *text)
 {
 	buf_str(b, prefix);

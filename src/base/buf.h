@@ -35,6 +35,7 @@ const char *buf_said(struct buf *b);
 /* A JSON string with its quotes, which is one line for every reader: it also
  * escapes C1 controls, U+2028 and U+2029. The bytes must be valid UTF-8. */
 void buf_json(struct buf *b, const void *bytes, size_t n);
+size_t buf_json_size(const void *bytes, size_t n); /* of what that appends */
 void buf_json_after(struct buf *b, const char *prefix, const char *text);
 /* Rewrites JSON text so that it has only ASCII. It must be valid UTF-8. */
 void buf_escape_non_ascii(struct buf *b);
