@@ -1,5 +1,6 @@
 #include "peer/verdict.h"
 
+#include "engine/gateway/rpc_request.h"
 #include "io/os/complain.h"
 
 #include <errno.h>
@@ -28,4 +29,13 @@ int start_verdict(enum err e, struct buf *why)
 			 e == ERR_SYSTEM ? strerror(errno) : err_text(e));
 	complain_lines("peer", why);
 	return exit_status_of(e);
+}
+
+int post_verdict(int queuing, bool skipped_input, int confirming)
+{
+	if (queuing >= RPC_UNAVAILABLE)
+		return EXIT_UNREACHABLE;
+	if (queuing != RPC_OK || skipped_input)
+		return EXIT_FAILED;
+	return confirming == RPC_OK ? EXIT_DONE : EXIT_QUEUED;
 }

@@ -19,6 +19,8 @@ struct mirrored {
 	uint64_t (*bytes)(void *ctx);
 	/* trouble: why the file cannot be written; NULL once it can. */
 	void (*report)(void *ctx, const char *trouble);
+	/* Optional; must succeed before a foreign file is set aside. */
+	bool (*leave_network)(void *ctx);
 };
 
 /* Zero-initialize it, and set the first group of fields. */

@@ -6,6 +6,7 @@ enum exit_status {
 	EXIT_DONE = 0,
 	EXIT_FAILED = 1,
 	EXIT_USAGE = 2,
+	EXIT_QUEUED = 3,       /* post --confirm: queued, but not confirmed */
 	EXIT_NOT_RUNNING = 7,  /* --to: no such daemon; as of init scripts */
 	EXIT_FINDINGS = 10,    /* --doctor found something */
 	EXIT_UNREACHABLE = 69, /* nobody there */

@@ -323,3 +323,14 @@ def test_the_advice_after_a_change_of_role_works(net):
     fleet.push(fleet.target("app", tags="role=web"), fleet.source("1"),
                "--machine", "a").expect("0 applied")
     assert problems(fleet) == []
+
+
+def test_an_absent_collector_is_a_remark_and_a_refusing_one_is_wrong(net):
+    host = Solo(net).first
+    for count, (collector, status) in enumerate([("away", 0), ("a", 1)], 1):
+        assert host.run("post", "log", "x", "--machine", collector).returncode == 0
+        host.wait_status(post_queues_failing=count)
+        done = host.deploy("check")
+        assert done.returncode == status
+        assert b"a: posts: log for away (1 waiting): " in done.stderr
+    assert b"posts: log for a (1 waiting): no-handler" in done.stdout

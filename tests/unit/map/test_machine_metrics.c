@@ -5,10 +5,11 @@
 TEST(malformed_and_later_vitals_are_ignored)
 {
 	static const char *const rows[][2] = {
-		{ "", ",,,,,,,,,,,,,,,,,," },
-		{ "7,,0,5", "7,,0,,,,,,,,,,,,,,,," },
-		{ "x,-1,1.5,9223372036854775808,2,", ",,,,2,,,,,,,,,,,,,," },
-		{ ",,,,,,,,,,,,,,,,,1,2,3,", ",,,,,,,,,,,,,,,,,1," },
+		{ "", ",,,,,,,,,,,,,,,,,,,," },
+		{ "7,,0,5", "7,,0,,,,,,,,,,,,,,,,,," },
+		{ "x,-1,1.5,9223372036854775808,2,", ",,,,2,,,,,,,,,,,,,,,," },
+		{ ",,,,,,,,,,,,,,,,,1,2,3,a b c;,5,",
+		  ",,,,,,,,,,,,,,,,,1,2,3,a b c;," },
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -16,6 +17,23 @@ TEST(malformed_and_later_vitals_are_ignored)
 
 		vitals_write(vitals_read(rows[i][0], strlen(rows[i][0])), &b);
 		assert_string_equal(buf_said(&b), rows[i][1]);
+		buf_free(&b);
+	}
+}
+
+TEST(a_members_troubles_cannot_forge_a_metric)
+{
+	static const char *const rows[] = { "a b/1 c;", "a b/1 c;d\"} e f;",
+					    "a b/1 c;d e f", "a b/1 c;d e;" };
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct buf b = { 0 };
+
+		vitals_put_troubles(rows[i], "m", &b);
+		assert_string_equal(
+			buf_said(&b),
+			"seedpeer_post_queue_trouble{machine=\"m\",name=\"a\","
+			"collector=\"b/1\",cause=\"c\"} 1\n");
 		buf_free(&b);
 	}
 }
@@ -82,6 +100,7 @@ TEST(the_vitals_keep_their_order)
 		"failing_message_hook failing_queries journal_up values_file_up "
 		"values_complete values_full unknown_values hooks_failed "
 		"member_hook_failed messages_unacknowledged messages_lost "
-		"queries queries_failed relay_lines quota_of_files_percent ");
+		"queries queries_failed relay_lines quota_of_files_percent "
+		"posts_waiting post_queues_failing ");
 	buf_free(&b);
 }
