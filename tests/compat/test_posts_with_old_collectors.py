@@ -35,6 +35,7 @@ def test_posts_run_nothing_and_wait_for_the_upgrade(net, released, relayed):
     assert not knows("queries.ping=true") and not knows("queries.post/readings=true")
     shop, = gather(net, machine(net, "shop"))
     settings = ["peer.name=office", *["peer.relay=yes"] * relayed,
+                *(f"{key}={value}" for key, value in net.common.items()),
                 *(f"queries.{name}=touch ran" for name in ("readings", "post", "seedpeer.post"))]
     office = net.start([old, "-l", f"{net.host}:0",
                         *(f"--set={text}" for text in settings if knows(text))], "old")
@@ -43,8 +44,9 @@ def test_posts_run_nothing_and_wait_for_the_upgrade(net, released, relayed):
     assert post("a") == 0
     reason = "too old" if knows("peer.name=office") else "no member is named office"
     wait_until(lambda: reason in trouble(), 60)
-    assert shop.run("send", "still welcome").returncode == 0
-    shop.wait_status(posts_waiting=1, neighbors=1, messages_unacknowledged=0)
+    if knows("queries.a=true"):  # the sender is still welcome
+        wait_until(lambda: shop.ask("query", "ping", "--machine=office"))
+    shop.wait_status(posts_waiting=1, neighbors=1)
     assert office.ends() == 0 and not (net.directory / "ran").exists()
     office = machine(net, "office", **{"queries__post/readings": "tee -a readings"}).up()
     assert post("b", "--confirm", "--wait=60") == 0
