@@ -79,6 +79,7 @@ static void answer(seedpeer *p)
 	FAILS(seedpeer_query(p, "echo", NULL, 0, &alpha, -1, describe, text),
 	      EREMOTEIO, "0 of 1");
 	CHECK(strcmp(text, "alpha no-handler -1 0 ") == 0);
+	FAILS(seedpeer_post(p, "log", "x", 1, NULL, -1), EINVAL, "one machine");
 	FAILS(seedpeer_serve(p, "other"), ENOENT, "[queries] other = unix:");
 	OK(seedpeer_serve(p, "echo"));
 	FAILS(seedpeer_serve(p, "echo"), EADDRINUSE, "echo.sock");
