@@ -1,5 +1,7 @@
 """Which member gets a batch, and what its sender learns."""
 
+import re
+
 import client
 import pytest
 from machine_helpers import gather, machine, switch_off
@@ -28,8 +30,8 @@ def claims_unique(host):
         return "unique" in conn.recv().fields
 
 
-def wait_trouble(shop, end):
-    wait_until(lambda: shop.ask("to", "posts")[0]["trouble"].endswith(end), 60, end)
+def wait_trouble(shop, pattern):
+    wait_until(lambda: re.fullmatch(pattern, shop.ask("to", "posts")[0]["trouble"]), 60, pattern)
 
 
 def test_a_pipeline_with_the_collectors_name_is_no_obstacle(net, pair):
@@ -58,7 +60,6 @@ def test_the_sender_learns_the_end_of_a_complaint_and_an_absence(net, pair):
     (office.directory / "handler").write_text(r"seq 999 >&2; printf 'bad\033\n' >&2; exit 3")
     office.reload(**dict.fromkeys(HANDLER, "sh handler"))
     post(shop, "a")
-    wait_trouble(shop, r"999\nbad\x1b")
-    assert shop.ask("to", "posts")[0]["trouble"].startswith("failed (status 3): ...")
+    wait_trouble(shop, r"failed \(status 3\): \.\.\..*999\\nbad\\x1b")
     switch_off(net, office)
     wait_trouble(shop, "absent")
