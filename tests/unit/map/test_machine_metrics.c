@@ -23,8 +23,10 @@ TEST(malformed_and_later_vitals_are_ignored)
 
 TEST(a_members_troubles_cannot_forge_a_metric)
 {
-	static const char *const rows[] = { "a b/1 c;", "a b/1 c;d\"} e f;",
-					    "a b/1 c;d e f", "a b/1 c;d e;" };
+	static const char *const rows[] = {
+		"a b/ü c;",     "a b/ü c;d\"} e f;", "a b/ü c;d e f",
+		"a b/ü c;d e;", "a b/ü c;d \xc3 f;", "a b/ü c;d e f\n;",
+	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct buf b = { 0 };
@@ -33,7 +35,7 @@ TEST(a_members_troubles_cannot_forge_a_metric)
 		assert_string_equal(
 			buf_said(&b),
 			"seedpeer_post_queue_trouble{machine=\"m\",name=\"a\","
-			"collector=\"b/1\",cause=\"c\"} 1\n");
+			"collector=\"b/ü\",cause=\"c\"} 1\n");
 		buf_free(&b);
 	}
 }
