@@ -83,10 +83,12 @@ def test_a_stop_gives_the_block_file_a_later_second_until_the_next_start(net):
     assert blocks.stat().st_mtime < before + 3600
 
 
-@pytest.mark.parametrize("name", ["messages.db", "messages.db-blocks", "values.db"])
+@pytest.mark.parametrize("name", ["messages.db", "messages.db-blocks", "values.db",
+                                  "collected.db", "posts,log,self,queue.db"])
 def test_a_stop_leaves_a_later_second_that_is_not_in_the_future(net, name):
-    host = single(net)
+    host = single(net, peer__name="self", **{"queries__post/log": "cat"})
     write(host, "new")
+    host.succeeds("post", "log", "x", "--machine=self", "--confirm", "--wait=60")
     path = host.journal.with_name(name)
     time.sleep(1.02 - time.time() % 1)
     path.touch()
