@@ -402,13 +402,20 @@ static void *read_slowly_and_answer(void *arg)
 	return NULL;
 }
 
-FIXTURE_TEST(a_question_may_leave_slowly_but_silence_times_out)
+static bool never(void *ctx)
+{
+	(void)ctx;
+	return false;
+}
+
+static void ask_slowly(struct fixture *f, bool (*gives_up)(void *ctx))
 {
 	int64_t begun_ms = clock_ms();
 	struct message m;
 	enum err e;
 
 	assert_greets(f, ERR_OK);
+	f->near.gives_up = gives_up;
 	e = talk_ask(&f->near, &probe, probe.type, &m, begun_ms + SPAN_MS);
 	assert_int_equal(e, ERR_TIMEOUT);
 	assert_true(clock_ms() < begun_ms + TALK_GAP_MS);
@@ -418,6 +425,16 @@ FIXTURE_TEST(a_question_may_leave_slowly_but_silence_times_out)
 	sock_shutdown(f->fd[0]);
 	thread_join(f->thread);
 	assert_ok(e);
+}
+
+FIXTURE_TEST(a_question_may_leave_slowly_but_silence_times_out)
+{
+	ask_slowly(f, NULL);
+}
+
+FIXTURE_TEST(progress_also_counts_for_an_asker_that_can_give_up)
+{
+	ask_slowly(f, never);
 }
 
 FIXTURE_TEST(with_a_key_only_the_default_of_slow_bytes_sets_no_minimum_rate)
