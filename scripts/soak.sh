@@ -6,6 +6,7 @@
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   senders     500 kills and 50 power losses around numbered messages
 #   sales       the manual's till and office under faults; 30 shops return (MINUTES=10)
+#   posts       200 kills, 30 power cuts and more (SEED=N); 100 machines return; needs root
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   folders     200 changes of a folder, with kills and power cuts (SEED=N); needs root
@@ -45,7 +46,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture faults fuzzing
-	senders sales values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
+	senders sales posts values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -88,6 +89,12 @@ senders() {
 sales() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'tills and their office' with_hosts processes gcc tests/soak/soak_shop.py
+}
+
+posts() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'posts under faults' processes gcc tests/soak/soak_posts.py -n 2
+	stage 'a fleet returns with posts' with_hosts processes gcc tests/soak/soak_posts_scale.py
 }
 
 values() {
