@@ -41,6 +41,7 @@ import library
 import lockstep
 import long_line
 import machine
+import readings
 import report
 import rows
 import shops
@@ -58,7 +59,8 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "query": calls.query, "distant-query": distant_calls.query, "numbered": calls.numbered,
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
-          "long-line": long_line.long_line, **library.ROWS, **wire_bytes.ROWS}
+          "long-line": long_line.long_line, "posts": readings.posts,
+          **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 

@@ -157,6 +157,18 @@ def test_the_long_line_counts_at_least_one_copy_of_a_backlog(monkeypatch, tmp_pa
     assert [row.unit for row in table] == ["s", "MB"] and table[1].value > 0.1
 
 
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_the_posts_rows_count_at_least_the_data(monkeypatch, tmp_path):
+    monkeypatch.setattr(bench.readings, "NATS_SERVER", None)
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "posts",
+                                          "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    if table[0].note:
+        pytest.skip(table[0].note)
+    assert min(row.value for row in table) > 256 * 86400 / 1e6
+
+
 def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", "")
     table, raw = bench.run(bench.options(["--only", "traffic", "--out", str(tmp_path)]))
