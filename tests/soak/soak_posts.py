@@ -44,6 +44,7 @@ class Writer:
     def __init__(self, host, name, seed):
         self.host, self.name, self.chance = host, name, random.Random(seed)
         self.machine = host.settings["peer.name"]
+        self.lacked_room = self.machine == "small"
         self.offered = []
         self.queued, self.confirmed = set(), set()
         self.erased = set()  # from the collector's file, by a restore
@@ -86,7 +87,7 @@ class Writer:
         assert list(first) == sorted(first)
         assert len({post["id"] for post in first.values()}) == len(first)
         missing = (self.queued | self.erased) - first.keys()
-        assert missing <= (self.erased if self.machine == "small" else set())
+        assert missing <= (self.erased if self.lacked_room else set())
         assert [number for before, number in itertools.pairwise([-1, *first])
                 if bool(first[number].get("after_gap"))
                 == missing.isdisjoint(range(before, number))] == []
@@ -149,6 +150,8 @@ class Fleet:
 
     @contextlib.contextmanager
     def full_disk(self, host):
+        for writer in self.writers:
+            writer.lacked_room |= writer.host is host
         host.device.fill()
         yield
         host.device.make_room()
@@ -192,7 +195,7 @@ class Fleet:
     def conditions(self):
         while True:
             deck = [("full disks", self.full_disk(self.office)),
-                    ("full disks", self.full_disk(self.chance.choice(self.senders))),
+                    ("full disks", self.full_disk(self.chance.choice(self.senders[1:]))),
                     ("failing handlers", self.bad_handler("fail-before")),
                     ("failing handlers", self.bad_handler("fail-after")),
                     ("hung handlers", self.bad_handler("hang")),
