@@ -63,3 +63,22 @@ def test_the_sender_learns_the_end_of_a_complaint_and_an_absence(net, pair):
     wait_trouble(shop, r"failed \(status 3\): \.\.\..*999\\nbad\\x1b")
     switch_off(net, office)
     wait_trouble(shop, "absent")
+
+
+@pytest.mark.parametrize("size, batches", [(10, "3 3"), (2000, "3 1 2")])
+def test_a_lost_connection_shrinks_only_a_large_batch(pair, size, batches):
+    shop, office = pair
+    gate, sizes = office.directory / "gate", office.directory / "sizes"
+    gate.touch()
+    sizes.touch()
+    (office.directory / "handler").write_text("wc -l >>sizes; while [ -e gate ]; do sleep .1; done")
+    office.reload(**dict.fromkeys(HANDLER, "sh handler"))
+    sender = shop.pipeline("post", "readings", "--machine=office", *CONFIRM)
+    sender.say(("x" * size + "\n") * 3)
+    sender.popen.stdin.close()
+    wait_until(sizes.read_text)
+    office.process.kill()
+    gate.unlink()
+    office.up()
+    assert sender.wait(60) == 0
+    assert sizes.read_text().split() == batches.split()
