@@ -11,6 +11,7 @@ static __typeof__(payload64_encode) portable_encode;
 static __typeof__(payload64_scan) portable_scan;
 static __typeof__(payload64_decode) portable_decode;
 __typeof__(payload64_add) portable_add;
+__typeof__(payload64_json) portable_json;
 
 static const struct path64 {
 	__typeof__(payload64_encode) *encode;
@@ -22,6 +23,7 @@ static const struct path64 {
 #define PAYLOAD64_PORTABLE
 #define payload64_encode portable_encode
 #define payload64_add portable_add
+#define payload64_json portable_json
 #define payload64_scan portable_scan
 #define payload64_decode portable_decode
 #include "base/payload64.c" /* NOLINT(bugprone-suspicious-include) */
