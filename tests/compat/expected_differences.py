@@ -288,7 +288,16 @@ for differences in EXPECTED.values():
 EXPECTED["0.12.0"] = {
     "test_versions.py::test_the_library_has_the_number_of_this_version":
         "it expects the version number of its own release",
+    "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it looks for the new option --skip-history in the old manual",
+    "test_command_line.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example":
+        "it looks for the new task post in the old manual",
+    "test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it":
+        "it looks for the metrics of posts in the old manual",
 }
+for version in "0.9.0", "0.10.0", "0.11.0", "0.12.0":
+    EXPECTED[version]["test_library.py::test_only_the_public_functions_are_exported"] = (
+        "the library has new functions, under a new symbol version")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
