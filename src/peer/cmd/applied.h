@@ -3,8 +3,8 @@
 #ifndef PEER_CMD_APPLIED_H
 #define PEER_CMD_APPLIED_H
 
-#include "engine/client/value_client.h"
 #include "io/settings/options.h"
+#include "wire/record.h"
 
 /* Checks that --applied can follow a write of that many keys, and notes the
  * members that must answer. Without that option it does nothing. */
@@ -14,6 +14,6 @@ int applied_await(struct options *o, struct bytes stamps);
 /* Likewise for --confirm. */
 int command_confirm_writes(struct options *o, struct bytes stamps);
 /* Asks without a write: for the records that match the patterns, or for all. */
-int applied_ask(struct options *o, struct value_client *c);
+int command_applied(struct options *o);
 
 #endif
