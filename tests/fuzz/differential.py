@@ -138,6 +138,8 @@ SAMPLES = [
     '{"v":[' + ",".join("0" * 4000) + ']}',
     '[1,"not an object"]', '"text"', '12', 'null', '{}',
 ]
+SAMPLES += [re.sub(r"\.0(?=[],}])", "", json.dumps(m, separators=(",", ":")))
+            for m in schema.samples()]
 
 
 # --- strict json
@@ -227,11 +229,12 @@ def check_rules(text, value):
 PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key", "keys"),
          "Query": ("data",), "Answer": ("data", "stderr"), "Ids": ("ids",),
          "Value Request": ("keys", "data", "user"), "Value Reply": ("reason", "records"),
-         "View": ("writer", "key", "output", "keys", "states"),
-         **dict.fromkeys(["Sums", "Get Ids", "Cells"], ("sums",)),
+         "View": ("writer", "key", "output", "keys", "states", "vitals"),
+         "Identity": ("key", "proof"),
+         **dict.fromkeys(["Have", "Sums", "Get Ids", "Cells"], ("sums",)),
          **dict.fromkeys(["Ids End", "Get Cells", "Equal Cells"], ("equal",)),
          **dict.fromkeys(["Values", "Offer"], ("records",)),
-         "Get File": ("file",), "File": ("pieces",)}
+         "Get File": ("file", "base", "summary"), "File": ("pieces",)}
 DEFAULTS = {"want": 32.0, "urgent": False, "redirect": []}
 
 
@@ -246,7 +249,10 @@ def has_escape(text, *keys):
 def check_body(value, body):
     """The encoded body says what the text said."""
     said = decode(body.decode())
+    if_valid = schema.IF_VALID if said["type"] == "Message" else {}
     for key, v in said.items():
+        if key in if_valid and not if_valid[key](v):
+            return f"{key} is malformed, but was kept: {v!r}"
         if key in value:
             if v != value[key]:
                 return f"{key} was {value[key]!r} and became {v!r}"
@@ -275,6 +281,8 @@ def judge(text, tree, body, why, scan, decoded, encoded):
     wrong = check_rules(text, value)
     expected = schema.judge(value)
     plain = PLAIN.get(value["type"]) if expected == "message" else None
+    if expected == "message" and value["type"] == "Message" and "key" in value:
+        plain = schema.SIGNED
     if plain and has_escape(text, *plain):
         expected = "malformed"
     if wrong is None and DECODED.get(decoded) != expected:
