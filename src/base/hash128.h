@@ -19,5 +19,8 @@ struct hash128 hash128_of(const struct hash128_secret *secret, const void *data,
 /* Computes the same with AVX2. hash128_of calls it where that is available. */
 struct hash128 hash128_avx2(const struct hash128_secret *secret,
 			    const void *data, size_t n);
+/* XXH3 of 64 bits without a key, which is the same on every machine. Collisions
+ * can be forged, so a digest must verify whatever it has matched. */
+uint64_t hash64_of(const void *data, size_t n);
 
 #endif

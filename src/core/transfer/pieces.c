@@ -4,8 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define BLOCKS (PIECE_BYTES / BLOCK_BYTES)
-
 /* The state of a block is one of these, or the source that it is requested
  * from. */
 enum { FREE = SOURCES_MAX, RECEIVED, ANY_OWNER };
@@ -13,7 +11,8 @@ enum { FREE = SOURCES_MAX, RECEIVED, ANY_OWNER };
 struct open_piece {
 	uint32_t index, received;
 	unsigned owner; /* a source, or FREE */
-	uint8_t blocks[BLOCKS];
+	bool sketched;
+	uint8_t blocks[PIECE_BLOCKS];
 };
 
 static size_t open_count(const struct pieces *p)
@@ -72,7 +71,7 @@ static struct open_piece *find_remainder(const struct pieces *p,
 
 		if ((o->owner == owner || owner == ANY_OWNER) &&
 		    bitmap_has(p->offers[source], o->index) &&
-		    memchr(o->blocks, FREE, BLOCKS) != NULL)
+		    memchr(o->blocks, FREE, PIECE_BLOCKS) != NULL)
 			return o;
 	}
 	return NULL;
@@ -124,7 +123,7 @@ static struct open_piece *begin(struct pieces *p, unsigned source,
 	p->open.failed = false;
 	if (o.index == p->count || !buf_reserve(&p->open, sizeof o))
 		return NULL;
-	memset(o.blocks, RECEIVED, BLOCKS);
+	memset(o.blocks, RECEIVED, PIECE_BLOCKS);
 	memset(o.blocks, FREE,
 	       howmany(file_piece_size(p->size, o.index), BLOCK_BYTES));
 	bitmap_set(p->begun, o.index, true);
@@ -133,11 +132,27 @@ static struct open_piece *begin(struct pieces *p, unsigned source,
 	return open_at(p, open_count(p) - 1);
 }
 
+/* Adds the free blocks that follow a claim, until it has `most` bytes. */
+static void extend(const struct pieces *p, struct open_piece *o,
+		   unsigned source, uint32_t most, struct extent *s)
+{
+	uint32_t size = file_piece_size(p->size, o->index);
+	uint32_t start = (uint32_t)(s->offset % PIECE_BYTES);
+	uint32_t end = start + s->length;
+
+	while (end < size && end - start < most &&
+	       o->blocks[end / BLOCK_BYTES] == FREE) {
+		o->blocks[end / BLOCK_BYTES] = (uint8_t)source;
+		end += BLOCK_BYTES;
+	}
+	s->length = MIN(end, size) - start;
+}
+
 bool pieces_claim(struct pieces *p, unsigned source, uint32_t most,
 		  struct rng *rng, struct extent *out)
 {
 	struct open_piece *o = find_remainder(p, source, source);
-	uint32_t first = 0, end;
+	uint32_t first = 0;
 
 	if (o == NULL && (o = find_remainder(p, source, FREE)) != NULL)
 		o->owner = source;
@@ -149,14 +164,19 @@ bool pieces_claim(struct pieces *p, unsigned source, uint32_t most,
 		return false;
 	while (o->blocks[first] != FREE)
 		first++;
-	for (end = first; end < BLOCKS && o->blocks[end] == FREE &&
-			  (end - first) * BLOCK_BYTES < most;
-	     end++)
-		o->blocks[end] = (uint8_t)source;
-	out->offset = ((uint64_t)o->index * BLOCKS + first) * BLOCK_BYTES;
-	out->length =
-		MIN(end * BLOCK_BYTES, file_piece_size(p->size, o->index)) -
-		first * BLOCK_BYTES;
+	*out = (struct extent){ .offset = (uint64_t)o->index * PIECE_BYTES +
+					  (uint64_t)first * BLOCK_BYTES };
+	extend(p, o, source, most, out);
+	return true;
+}
+
+bool pieces_claim_sketch(struct pieces *p, unsigned source, struct extent *s)
+{
+	struct open_piece *o = open_find(p, (uint32_t)(s->offset / PIECE_BYTES));
+
+	if (o == NULL || o->sketched)
+		return false;
+	extend(p, o, source, PIECE_BYTES, s);
 	return true;
 }
 
@@ -183,6 +203,27 @@ void pieces_shorten(struct pieces *p, struct extent s, uint32_t length)
 		       FREE, howmany(s.length - length, BLOCK_BYTES));
 }
 
+bool pieces_receive_sketch(struct pieces *p, struct extent s,
+			   const bool filled[PIECE_BLOCKS])
+{
+	struct open_piece *o = open_find(p, (uint32_t)(s.offset / PIECE_BYTES));
+	bool complete = false;
+
+	if (o == NULL)
+		return false;
+	o->sketched = true;
+	for (uint32_t at = 0; at < s.length; at += BLOCK_BYTES) {
+		struct extent block = { s.offset + at,
+					MIN(s.length - at, BLOCK_BYTES) };
+
+		if (filled[at / BLOCK_BYTES])
+			complete = pieces_receive(p, block);
+		else
+			pieces_shorten(p, block, 0);
+	}
+	return complete;
+}
+
 void pieces_verify(struct pieces *p, uint32_t piece, bool correct)
 {
 	struct open_piece *o = open_find(p, piece);
@@ -206,7 +247,7 @@ void pieces_abandon(struct pieces *p, unsigned source)
 
 		if (o->owner == source)
 			o->owner = FREE;
-		for (size_t k = 0; k < BLOCKS; k++)
+		for (size_t k = 0; k < PIECE_BLOCKS; k++)
 			if (o->blocks[k] == source)
 				o->blocks[k] = FREE;
 	}
@@ -232,9 +273,11 @@ void pieces_summarize(const struct pieces *p, uint8_t summary[SUMMARY_BYTES])
 	for (uint32_t i = 0; i < p->count; i++) {
 		const struct open_piece *o = open_find(p, i);
 
-		for (uint32_t k = 0; k < BLOCKS && !bitmap_has(p->have, i); k++)
+		for (uint32_t k = 0; k < PIECE_BLOCKS && !bitmap_has(p->have, i);
+		     k++)
 			if (o == NULL || o->blocks[k] != RECEIVED)
-				bitmap_set(summary, (i * BLOCKS + k) / blocks,
+				bitmap_set(summary,
+					   (i * PIECE_BLOCKS + k) / blocks,
 					   false);
 	}
 }

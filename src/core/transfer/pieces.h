@@ -9,6 +9,7 @@
 
 #define BLOCK_BYTES 2048 /* requests are multiples of this */
 #define SOURCES_MAX 4    /* connections of one download */
+#define PIECE_BLOCKS (PIECE_BYTES / BLOCK_BYTES)
 #define BITMAP_MAX (FILE_BYTES_MAX / PIECE_BYTES / 8)
 #define SUMMARY_BYTES 128
 
@@ -49,6 +50,11 @@ bool pieces_claim(struct pieces *p, unsigned source, uint32_t most,
 		  struct rng *rng, struct extent *out);
 /* Records a claimed extent. Returns true if its piece can now be verified. */
 bool pieces_receive(struct pieces *p, struct extent s);
+/* Extends a claim for a sketch. Returns false if its piece has had one. */
+bool pieces_claim_sketch(struct pieces *p, unsigned source, struct extent *s);
+/* Like pieces_receive, but frees the blocks that a sketch has not filled. */
+bool pieces_receive_sketch(struct pieces *p, struct extent s,
+			   const bool filled[PIECE_BLOCKS]);
 /* Frees the end of a claimed extent, of which only `length` bytes have come. */
 void pieces_shorten(struct pieces *p, struct extent s, uint32_t length);
 /* Records whether a piece is correct. If it is not, it is fetched again. */

@@ -11,6 +11,8 @@ struct yield {
 	uint32_t plain;  /* answers until compression is tried again */
 	uint64_t wire_bytes;
 	bool has_base; /* the source has used one, so any part may be a copy */
+	bool fast;     /* the connection exceeds 100 Mbit/s */
+	uint32_t misses; /* sketches in a row that have filled nothing */
 };
 
 static inline bool part_is_packed(const struct msg_part *answer)
@@ -36,7 +38,12 @@ bool part_answers(struct msg_part *answer, const struct msg_part *request);
 uint32_t yield_length(const struct yield *y, uint32_t budget);
 /* Returns the budget that so much content is likely to need. */
 uint32_t yield_budget(const struct yield *y, uint32_t length);
-/* Records an answer that came elapsed_ms after the first one. */
+/* Tells whether sketches are still worth their time. */
+bool yield_wants_sketch(const struct yield *y);
+/* Returns how much of an allowance the request for a sketch takes. */
+uint32_t yield_sketch_budget(const struct yield *y, uint32_t allowance);
+/* Records an answer that came elapsed_ms after the first one. The length of a
+ * sketch is that of the blocks that it has filled. */
 void yield_note(struct yield *y, const struct msg_part *answer,
 		int64_t elapsed_ms);
 

@@ -231,6 +231,15 @@ static const struct blob *find_sibling(const struct content *c,
 	return best;
 }
 
+const struct blob *previous_fullest(const struct content *c,
+				    const struct blob *b)
+{
+	const struct versions *v = versions_at(c, b->slot);
+	const struct blob *o = v->old[0] != NULL ? v->old[0] : find_sibling(c, b);
+
+	return o != NULL ? o : v->partial;
+}
+
 struct base previous_choose_base(const struct content *c, const struct blob *b)
 {
 	const struct versions *v = versions_at(c, b->slot);
