@@ -1,5 +1,5 @@
 # Copies a manual page, and fills in these lines from the tables of options and tasks:
-#   .\" @synopsis     .\" @tasks     .\" @options PROGRAM
+#   .\" @synopsis     .\" @tasks     .\" @task-options     .\" @options PROGRAM
 # It runs no program of the build, which may be for another machine.
 #
 # usage: awk -f packaging/usage.awk src/io/settings/options.def src/io/settings/tasks.def PAGE
@@ -54,10 +54,12 @@ function section(task,    row, text) {
 
 function item(name, program,    row, value, text) {
 	row = options[name]
-	value = field(row, "value", field(tasks[name], "operands"))
+	value = field(row, "value")
 	text = field(row, "text", field(tasks[name], "summary"))
 	if (field(row, "heading") != "")
 		print (lists++ ? ".El\n" : "") ".Ss " field(row, "heading") "\n.Bl -tag -width Ds"
+	if (program == "peer" && field(row, "text") == "")
+		return
 	print ".It " (match(row, /\.letter = '/) ? "Fl " substr(row, RSTART + RLENGTH, 1) " , " : "") \
 		"Fl -" name arguments(field(row, program "_value", value))
 	paragraph(field(row, program "_text", text) ".")
@@ -83,6 +85,12 @@ $2 == "@synopsis" {
 $2 == "@tasks" {
 	for (k = 1; k <= task_count; k++)
 		section(task_names[k])
+	next
+}
+$2 == "@task-options" {
+	for (k = 1; k <= task_count; k++)
+		if (task_names[k] in options)
+			print ".Fl -" task_names[k]
 	next
 }
 $2 == "@options" {

@@ -298,6 +298,13 @@ EXPECTED["0.12.0"] = {
 for version in "0.9.0", "0.10.0", "0.11.0", "0.12.0":
     EXPECTED[version]["test_library.py::test_only_the_public_functions_are_exported"] = (
         "the library has new functions, under a new symbol version")
+for version in "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.12.0":
+    file = "test_words.py" if version in ("0.6.0", "0.7.0") else "test_command_line.py"
+    EXPECTED[version][
+        f"{file}::test_wrong_command_lines_are_refused[peer-put k v --await-rest-2-needs --query]"
+    ] = "the usage error now says `applies to query`; the status is the same"
+EXPECTED["0.12.0"]["test_workers.py::test_usage_errors"] = (
+    "the usage error now says `applies to receive`; the status is the same")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.

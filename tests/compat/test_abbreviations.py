@@ -38,7 +38,7 @@ class Program:
 @pytest.mark.parametrize("program", ["seed", "peer"])
 def test_every_abbreviation_means_the_same(net, releases, program):
     net.set_up(1)
-    options = dict(OPTION.findall(releases.run(OLD, program, "--help").stdout.decode()))
+    options = dict(OPTION.findall(releases.full_help(OLD, program)))
     old, new = (Program(releases, version, program, options) for version in (OLD, NEW))
     prefixes = [(name[:n], name) for name in options for n in range(1, len(name))]
     refused = [pair for pair in prefixes if not new.means(*pair)]

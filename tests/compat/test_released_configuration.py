@@ -183,7 +183,7 @@ def test_a_printed_file_can_be_edited_under_either_name_of_relay(net, name):
 
 def options_of(releases, version, program):
     """{name: (letter, value)} of the help."""
-    text = releases.run(version, program, "--help").stdout.decode()
+    text = releases.full_help(version, program)
     return {name: (letter, value) for letter, name, value in OPTION.findall(text)}
 
 
@@ -195,6 +195,7 @@ def test_every_option_is_taken_and_sets_the_same(net, releases, program):
     (net.directory / "other.ini").write_text("[seeds]\nelsewhere = 127.0.0.1:7002\n")
     options = options_of(releases, OLD, program)
     assert {"config", "listen", "to", "json", "help"} <= options.keys()
+    assert options.keys() <= options_of(releases, NEW, program).keys()
     for name in "to", "init", "join", "update", "here":
         options.pop(name, None)
     if program == "seed":

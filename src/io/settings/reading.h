@@ -36,7 +36,7 @@ struct reading {
 	char **operands; /* without the task's word and its option's value */
 	int operand_count;
 	bool upload_first; /* that word precedes --applied */
-	bool by_word;            /* the task was not given as an option */
+	const struct task *by_word; /* the task given as a word, or NULL */
 	bool full_help;          /* --help rather than -h */
 	const char *after[ROWS]; /* the operand directly after each option */
 	const struct row *lacks_value; /* the line ends before its value */

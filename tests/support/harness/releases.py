@@ -59,6 +59,16 @@ class Releases:
         """A program that ends by itself."""
         return self.net.run(self.program(version, name), *options, **how)
 
+    def full_help(self, version, name):
+        """Returns --help with a row for every option. Since 0.13.0, it only lists those that
+        are tasks."""
+        text = self.run(version, name, "--help").stdout.decode()
+        for usage in re.findall(r"^  (\w.*?)  ", text, re.M):
+            option = rf"--{usage.split()[0]}\b"
+            if re.search(option, text) and not re.search(rf"^  (-\w,|   ) {option}", text, re.M):
+                text += f"      --{usage}\n"
+        return text
+
     def run_both(self, name, *options, **how):
         return [self.run(version, name, *options, **how) for version in (OLD, NEW)]
 

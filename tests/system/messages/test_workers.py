@@ -141,4 +141,4 @@ def test_usage_errors(net):
     for words in (["receive", "--exec", " "], ["--exec", "cat"], ["send", "--exec", "cat"],
                   ["send", "--receive", "--exec", "cat"]):
         done = net.run(PEER, *words)
-        assert done.returncode == 2 and b"--exec needs" in done.stderr
+        assert done.returncode == 2 and done.stderr.startswith(b"peer: --exec ")

@@ -168,13 +168,13 @@ OPTIONS_TEST(the_help_names_every_option_in_80_columns)
 				"-c, --config FILE|-l, --listen HOST:PORT|"
 				"-a, --advertise HOST:PORT|--log-dir DIR|"
 				"--log-level LEVEL|--set SECTION.KEY=VALUE|"
-				"--check|--print-config|--no-color|--to [|"
+				"--check|--print-config|--no-color|--to|"
 				"-V, --version|-h, --help|./config.ini|"
 				"/etc/seedpeer/config.ini|--json|Example: |"
 				"SEEDPEER_SECTION_KEY|Usage: | 69 |78"),
 			20);
 		assert_int_equal(
-			count_in_out("--send|--receive|--count N|--list |"
+			count_in_out("--send|--receive|--count N|--map|"
 				     "--wait SECONDS|default 10|127.0.0.1:0"),
 			peer ? 7 : 0);
 		while ((line = strsep(&rest, "\n")) != NULL)
