@@ -16,6 +16,7 @@
 
 #define SMALL_MAX 65536 /* receivers do not depend on it */
 #define SHOWN_MAX 140   /* bytes of a path in a message */
+#define RESCANS 3
 #define SPLIT "; upload the subfolders under names of their own"
 
 struct scan {
@@ -27,7 +28,10 @@ struct scan {
 		path; /* of the entry; its first `root` bytes are the folder */
 	struct buf parts, list, entries;
 	size_t root, count;
-	bool warned;
+	const struct mirror_source *earlier; /* its parts are sorted by path */
+	struct digest stamp, sum; /* of the entry, and of all so far */
+	bool warned;              /* of .git */
+	bool changed;             /* the folder, during the scan */
 };
 
 struct value_result mirror_failure(enum value_status status, const char *lead,
@@ -51,6 +55,9 @@ static bool refuse_errno(struct scan *s)
 	switch (errno) {
 	case EBUSY:
 		return refuse(s, "it changed while it was read; try again");
+	case ENOENT:
+		s->changed = true;
+		return refuse(s, strerror(errno));
 	case EACCES:
 		return refuse(s, "this user cannot read it; change its mode, "
 				 "or move it out of the folder");
@@ -83,13 +90,75 @@ bool mirror_identify(int fd, struct file_ref *ref, struct meter_pass *pass)
 	return good;
 }
 
+/* --- noticing changes --- */
+
+/* Returns the stamp of an entry, and adds it to the sum. Times are compared
+ * only with themselves, because a file server has a clock of its own. */
+static struct digest add_stamp(struct digest *sum, const char *name,
+			       const struct stat *st)
+{
+	const int64_t fields[] = { (int64_t)st->st_ino, st->st_size,
+				   st->st_mtim.tv_sec,  st->st_mtim.tv_nsec,
+				   st->st_ctim.tv_sec,  st->st_ctim.tv_nsec };
+	const struct digest all[] = { *sum, digest_of(name, strlen(name)),
+				      digest_of(fields, sizeof fields) };
+
+	*sum = digest_of(all, sizeof all);
+	return all[2];
+}
+
+/* Adds the stamps of all entries in the order of a scan, but reads no file. */
+static void add_stamps(struct digest *sum, int folder, int level)
+{
+	struct buf names = { 0 };
+	const char *name;
+
+	(void)tree_list(folder, &names);
+	for (size_t i = 0; (name = tree_name_at(&names, i)) != NULL; i++) {
+		struct stat st = { 0 };
+
+		(void)fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW);
+		(void)add_stamp(sum, name, &st);
+		if (S_ISDIR(st.st_mode) && level < MIRROR_DEPTH_MAX) {
+			int fd = tree_open(folder, name);
+
+			add_stamps(sum, fd, level + 1);
+			files_close(fd);
+		}
+	}
+	tree_list_free(&names);
+}
+
+static int by_path(const void *a, const void *b)
+{
+	const struct mirror_part *x = a, *y = b;
+
+	return strcmp(x->path, y->path);
+}
+
+/* Reads only a part that has changed since the earlier scan. */
+static bool identify_part(struct scan *s, int fd, struct file_ref *ref)
+{
+	const struct mirror_part sought = { .path = s->path.data }, *p = NULL;
+
+	if (s->earlier->part_count > 0)
+		p = bsearch(&sought, s->earlier->parts, s->earlier->part_count,
+			    sizeof *p, by_path);
+	if (p == NULL || !digest_equal(p->stamp, s->stamp))
+		return mirror_identify(fd, ref, &s->pass);
+	*ref = p->ref;
+	return true;
+}
+
+/* --- scanning --- */
+
 /* The key depends only on the path, so that differences travel. */
 static void add_part(struct scan *s, const struct file_ref *ref)
 {
 	const char *path = s->path.data;
 	struct digest d = digest_of(path + s->root, s->path.len - s->root);
 	char key[TOPIC_MAX + 1], hex[DIGEST_HEX + 1], hint[MIRROR_HINT_MAX + 1];
-	struct mirror_part p = { .ref = *ref };
+	struct mirror_part p = { .ref = *ref, .stamp = s->stamp };
 
 	(void)snprintf(hint, sizeof hint, "%s", path_name(path));
 	for (char *c = hint; *c != '\0'; c++)
@@ -144,7 +213,7 @@ static bool scan_file(struct scan *s, int fd, const char *name,
 		return refuse(s, "a file has at most 8 GiB; split it");
 	if (e.ref.size > SMALL_MAX) {
 		e.type = MIRROR_PART;
-		good = mirror_identify(fd, &e.ref, &s->pass);
+		good = identify_part(s, fd, &e.ref);
 	} else {
 		meter_advance(&s->pass, e.ref.size);
 		errno = EBUSY;
@@ -179,6 +248,7 @@ static bool scan_entry(struct scan *s, int folder, const char *name, int level)
 	if (buf_text(&s->path) == NULL ||
 	    fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) != 0)
 		return refuse_errno(s);
+	s->stamp = add_stamp(&s->sum, name, &st);
 	if (S_ISLNK(st.st_mode))
 		return refuse(s,
 			      "it is a symbolic link; replace it by a copy "
@@ -240,27 +310,64 @@ static bool write_index(struct scan *s, struct mirror_source *out)
 	return good || refuse_errno(s);
 }
 
+/* If all entries are afterwards as they were read, the scan has the folder as
+ * it was at one moment. */
+static void scan_once(struct scan *s, const char *folder)
+{
+	struct mirror_source *out = s->source;
+	struct digest sum = { 0 };
+	int fd;
+
+	s->root = strlen(folder);
+	while (s->root > 1 && folder[s->root - 1] == '/')
+		s->root--;
+	buf_add(&s->path, folder, s->root);
+	fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (scan_folder(s, fd, 1)) {
+		add_stamps(&sum, fd, 1);
+		s->changed = !digest_equal(sum, s->sum);
+		(void)write_index(s, out);
+	}
+	out->parts = (void *)s->parts.data;
+	out->part_count = s->parts.len / sizeof *out->parts;
+	if (out->part_count > 0 && !s->parts.failed)
+		qsort(out->parts, out->part_count, sizeof *out->parts, by_path);
+	files_close(fd);
+	buf_free(&s->path);
+	buf_free(&s->list);
+	buf_free(&s->entries);
+}
+
 struct value_result mirror_scan(const char *folder, const char *key,
 				struct mirror_source *out)
 {
-	struct scan s = { out, key, .pass.stage = METER_READING,
-			  .root = strlen(folder) };
-	int fd;
+	struct value_result r = { .status = VALUE_REFUSED };
+	bool changed = true, warned = false;
 
 	*out = (struct mirror_source){ .index = -1 };
-	while (s.root > 1 && folder[s.root - 1] == '/')
-		s.root--;
-	buf_add(&s.path, folder, s.root);
-	fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (scan_folder(&s, fd, 1))
-		(void)write_index(&s, out);
-	out->parts = (void *)s.parts.data;
-	out->part_count = s.parts.len / sizeof *out->parts;
-	files_close(fd);
-	buf_free(&s.path);
-	buf_free(&s.list);
-	buf_free(&s.entries);
-	return s.result;
+	for (int i = 0; i <= RESCANS && changed; i++) {
+		struct mirror_source next = { .index = -1 };
+		struct scan s = { &next, key, .pass.stage = METER_READING,
+				  .earlier = out, .warned = warned };
+
+		scan_once(&s, folder);
+		warned = s.warned;
+		if (r.status == VALUE_OK && s.result.status != VALUE_OK) {
+			mirror_source_free(&next); /* the good scan stays */
+			continue;
+		}
+		mirror_source_free(out);
+		*out = next;
+		r = s.result;
+		changed = s.changed;
+	}
+	if (r.status == VALUE_OK && changed) {
+		meter_erase();
+		complain("peer: warning: the folder keeps changing, so this "
+			 "version may lack a moved file, or mix old and new "
+			 "files\n");
+	}
+	return r;
 }
 
 void mirror_source_free(struct mirror_source *s)

@@ -8,6 +8,7 @@
 struct mirror_part {
 	char *key, *path;
 	struct file_ref ref;
+	struct digest stamp;                              /* of its metadata */
 	enum { PART_NEW, PART_CHANGED, PART_SAME } state; /* for the caller */
 };
 
@@ -19,7 +20,8 @@ struct mirror_source {
 	uint64_t size; /* of the index and all parts */
 };
 
-/* key: of the index. mirror_source_free is due in any case. */
+/* Scans again if the folder has changed meanwhile, and warns if it never rests.
+ * key: of the index. mirror_source_free is due in any case. */
 struct value_result mirror_scan(const char *folder, const char *key,
 				struct mirror_source *out);
 void mirror_source_free(struct mirror_source *s);

@@ -1,0 +1,173 @@
+/* Entries that change while their folder is read. */
+#include "test.h"
+
+#include "io/os/tree_entries.h"
+#include "peer/cmd/mirror_scan.h"
+
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define TRIGGER 7   /* the size of the file "m", whose reading runs `edit` */
+#define FILM 100000 /* becomes a part */
+
+static void (*edit)(void);
+static int scans, film_reads;
+static char said[1000];
+
+void __wrap_meter_advance(struct meter_pass *p, uint64_t bytes);
+void __wrap_meter_advance(struct meter_pass *p, uint64_t bytes)
+{
+	(void)p;
+	film_reads += bytes == FILM;
+	if (bytes == TRIGGER && edit != NULL) {
+		scans++;
+		edit();
+	}
+}
+
+static void resize(const char *path, off_t size)
+{
+	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+	assert_int_equal(ftruncate(fd, size), 0);
+	assert_int_equal(close(fd), 0);
+}
+
+/* Returns the version, or zeroes after a failure. */
+static struct digest scan(void (*editor)(void))
+{
+	int log = memfd_create("log", MFD_CLOEXEC), saved = dup(STDERR_FILENO);
+	struct mirror_source source;
+	struct value_result r;
+
+	edit = editor;
+	scans = film_reads = 0;
+	(void)dup2(log, STDERR_FILENO);
+	r = mirror_scan(".", "file~site", &source);
+	(void)dup2(saved, STDERR_FILENO);
+	memset(said, 0, sizeof said);
+	assert_true(pread(log, said, sizeof said - 1, 0) >= 0);
+	assert_int_equal(close(log) | close(saved), 0);
+	mirror_source_free(&source);
+	return r.status == VALUE_OK ? source.ref.id : (struct digest){ 0 };
+}
+
+static int times_said(const char *text)
+{
+	int n = 0;
+
+	for (const char *p = said; (p = strstr(p, text)) != NULL; p++)
+		n++;
+	return n;
+}
+
+struct expected {
+	int scans, warnings;
+	bool fails;
+	void (*undo)(void); /* restores the folder that the version has */
+};
+
+static void check(void (*editor)(void), struct expected e)
+{
+	char folder[] = "/tmp/test_mirror_rescan.XXXXXX";
+	struct digest id;
+
+	assert_int_equal(chdir(mkdtemp(folder)), 0);
+	assert_int_equal(mkdir("a", 0700) | mkdir("z", 0700), 0);
+	resize(".git", 0);
+	resize("a/film", FILM);
+	resize("a.film", FILM); /* precedes a/film only as a path */
+	resize("a/log", 0);
+	resize("m", TRIGGER);
+	resize("n1", 0);
+	resize("z/page", 1);
+	id = scan(editor);
+	assert_int_equal(scans, e.scans);
+	assert_int_equal(film_reads, 2);
+	assert_int_equal(times_said(".git"), 1);
+	assert_int_equal(times_said("keeps changing"), e.warnings);
+	if (e.undo != NULL)
+		e.undo();
+	assert_true(
+		digest_equal(id, e.fails ? (struct digest){ 0 } : scan(NULL)));
+	assert_int_equal(chdir("/tmp"), 0);
+	assert_true(tree_erase(AT_FDCWD, folder));
+}
+
+static void edit_an_unread_file(void)
+{
+	resize("z/page", 2);
+}
+
+TEST(a_consistent_scan_is_not_repeated)
+{
+	check(edit_an_unread_file, (struct expected){ .scans = 1 });
+}
+
+static void move_the_page(void)
+{
+	(void)rename("z/page", "a/page");
+}
+
+static void move_a_listed_file(void)
+{
+	(void)rename("n1", "b");
+}
+
+static void extend_a_film(void)
+{
+	if (scans == 1)
+		resize("a/film", FILM + 1);
+}
+
+TEST(a_second_scan_finds_what_has_changed)
+{
+	check(move_the_page, (struct expected){ .scans = 2 });
+	check(move_a_listed_file, (struct expected){ .scans = 2 });
+	check(extend_a_film, (struct expected){ .scans = 2 });
+}
+
+static void extend_the_log(void)
+{
+	resize("a/log", scans);
+}
+
+static void shorten_the_log(void)
+{
+	resize("a/log", 3);
+}
+
+TEST(a_folder_that_never_rests_gives_its_last_scan)
+{
+	check(extend_the_log,
+	      (struct expected){ 4, 1, .undo = shorten_the_log });
+}
+
+static void add_a_pipe(void)
+{
+	(void)mkfifo("pipe", 0600);
+}
+
+static void remove_the_pipe(void)
+{
+	assert_int_equal(unlink("pipe"), 0);
+}
+
+TEST(a_good_scan_outlasts_failed_ones)
+{
+	check(add_a_pipe, (struct expected){ 4, 1, .undo = remove_the_pipe });
+}
+
+static void keep_renaming(void)
+{
+	char from[] = { 'n', (char)('0' + scans), '\0' };
+	char to[] = { 'n', (char)('1' + scans), '\0' };
+
+	assert_int_equal(rename(from, to), 0);
+}
+
+TEST(without_a_good_scan_the_upload_fails)
+{
+	check(keep_renaming, (struct expected){ 4, .fails = true });
+}
