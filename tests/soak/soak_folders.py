@@ -6,6 +6,7 @@ ext4, on a device that keeps only what has reached it.
 
 import contextlib
 import fcntl
+import itertools
 import os
 import random
 import shutil
@@ -20,6 +21,7 @@ from pathlib import Path
 import pytest
 import real_disk
 from file_fleet import digest
+from folder_commands import CHUNK, SEGMENT, install, interrupt, publish, shown, traced
 from net import PEER, SLOW, environment, wait_until
 from value_host import ValueHost
 
@@ -56,6 +58,16 @@ def change(root, chance):
         chance.choice(files).unlink()
     else:
         (shutil.copy if kind == "copy" else shutil.move)(chance.choice(files), target)
+
+
+def cut_power(host):
+    device = host.device
+    with open(device.path / "other", "wb") as other:
+        os.fsync(other.fileno())  # commits the names so far, but no unsynced content
+        fcntl.ioctl(other, SHUTDOWN, WITHOUT_FLUSH)
+    host.process.kill()
+    wait_until(lambda: subprocess.run(["umount", "-q", device.path]).returncode == 0, 60)
+    device.mount()
 
 
 class Trial:
@@ -104,17 +116,6 @@ class Trial:
             if Path(f"/proc/{pid}/cwd").samefile(self.receiver.directory):
                 os.kill(pid, signal.SIGKILL)
 
-    def cut_power(self):
-        device = self.receiver.device
-        with open(device.path / "other", "wb") as other:
-            os.fsync(other.fileno())  # commits the names so far, but no unsynced content
-            fcntl.ioctl(other, SHUTDOWN, WITHOUT_FLUSH)
-        self.receiver.process.kill()
-        wait_until(lambda: subprocess.run(["umount", "-q", device.path]).returncode == 0, 60)
-        device.mount()
-        self.sample()
-        self.receiver.up()
-
     def suffer(self, fault, delay):
         """Faults of the installation are timed from the start of the hook."""
         pid = self.receiver.directory / "hook.pid"
@@ -127,7 +128,9 @@ class Trial:
                 time.sleep(0.002)
             time.sleep(delay)
             if fault == "power":
-                self.cut_power()
+                cut_power(self.receiver)
+                self.sample()
+                self.receiver.up()
             elif fault == "hook":
                 self.kill_hook()
             elif fault == "upload":
@@ -167,3 +170,34 @@ def test_every_sample_is_a_whole_version(net, figures):
             trial.ended.set()
         sampler.result()
     figures(f"SEED={seed}: {len(trial.seen)} samples of {len(set(trial.seen))} versions were whole")
+
+
+def test_a_power_cut_at_each_step_of_a_resumed_copy(net, figures):
+    """One version begins to copy a film. The next continues, past the end of a segment."""
+    if reason := real_disk.enter_namespace() or real_disk.why_not("ext4"):
+        pytest.skip(reason)
+    signal.alarm(int(600 * SLOW))
+    net.start_seeds(1)
+    films = [os.urandom(SEGMENT + 3 * CHUNK) for _ in range(2)]
+    with contextlib.ExitStack() as cleanup, contextlib.closing(net):
+        host = real_disk.DiskHost(net, "ext4", cleanup).up()
+        (host.device.path / "files").mkdir()
+        (host.directory / "www").symlink_to(host.device.path / "files")
+        publish(host, {"same": b"kept"})
+        old, switched = install(host), []
+        for step in itertools.count(1):
+            new = {"a": b"%d" % step, "film": films[step % 2], "same": b"kept", "z": b"%d" % step}
+            publish(host, {**new, "b": b"withdrawn"})
+            interrupt(host, SEGMENT - 2 * CHUNK)
+            publish(host, new)
+            status, calls = traced(host, step, "kill", CRASH_SYNCFS=1)
+            cut_power(host)
+            switched.append(shown(host) == new)
+            assert switched[-1] or (status != 0 and shown(host) == old), calls
+            publish(host.up(), new)  # the daemon may have lost its last second
+            old = install(host)
+            assert old == new, calls
+            if status == 0:
+                break
+    assert calls.count("write") == 6  # the rest of the film, and z
+    figures(f"{step} power cuts in a resumed copy; {sum(switched)} left the new version")

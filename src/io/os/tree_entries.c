@@ -79,22 +79,30 @@ void tree_list_free(struct buf *names)
 	errno = error;
 }
 
-bool tree_erase(int folder, const char *name)
+/* Returns 0, or the errno of an entry that remains. */
+static int erase_entries(int folder)
 {
 	struct buf names = { 0 };
-	bool good;
-	int fd;
+	int error = tree_list(folder, &names) ? 0 : errno;
+
+	(void)fchmod(folder, 0755); /* only root can empty a read-only folder */
+	for (size_t i = 0; tree_name_at(&names, i) != NULL; i++)
+		if (!tree_erase(folder, tree_name_at(&names, i)))
+			error = errno;
+	tree_list_free(&names);
+	return error;
+}
+
+bool tree_erase(int folder, const char *name)
+{
+	int fd, error;
 
 	if (unlinkat(folder, name, 0) == 0 || errno == ENOENT)
 		return true;
 	if (errno != EISDIR || (fd = tree_open(folder, name)) < 0)
 		return false;
-	good = tree_same_mount(folder, fd) && tree_list(fd, &names);
-	if (good) /* only root can empty a read-only folder */
-		(void)fchmod(fd, 0755);
-	for (size_t i = 0; good && tree_name_at(&names, i) != NULL; i++)
-		good = tree_erase(fd, tree_name_at(&names, i));
-	tree_list_free(&names);
+	error = tree_same_mount(folder, fd) ? erase_entries(fd) : EXDEV;
 	(void)close(fd);
-	return good && unlinkat(folder, name, AT_REMOVEDIR) == 0;
+	errno = error;
+	return error == 0 && unlinkat(folder, name, AT_REMOVEDIR) == 0;
 }

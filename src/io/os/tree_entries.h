@@ -18,7 +18,8 @@ bool tree_list(int folder, struct buf *names);
 void tree_list_free(struct buf *names);
 /* Returns a name of that list, or NULL after the last. */
 const char *tree_name_at(const struct buf *names, size_t i);
-/* Removes an entry, if it exists, with all below it. Enters no mount point. */
+/* Removes an entry, if it exists, with all below it. Enters no mount point.
+ * After a failure, it still removes all that it can. */
 bool tree_erase(int folder, const char *name);
 
 #endif

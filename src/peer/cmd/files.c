@@ -5,7 +5,9 @@
 #include "io/os/complain.h"
 #include "io/os/files.h"
 #include "peer/cmd/download_output.h"
+#include "peer/cmd/hidden_home.h"
 #include "peer/cmd/meter.h"
+#include "wire/mirror_index.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -109,6 +111,23 @@ static int show_content(int content, int terminal)
 	return error;
 }
 
+static void warn_of_index(int content)
+{
+	uint8_t head[MIRROR_HEAD_MAX] = { 0 };
+
+	(void)!pread(content, head, sizeof head, 0);
+	if (mirror_entries_at((struct bytes){ head, sizeof head }) > 0)
+		complain("peer: warning: this is only the index of a folder; "
+			 "use download --mirror NAME FOLDER\n");
+}
+
+static const char *explain_output(const char *path, int error)
+{
+	if (error == EEXIST)
+		return "it exists; to replace it, give it as PATH";
+	return is_in_hidden_home(path) ? HIDDEN_HOME_ADVICE : strerror(error);
+}
+
 int download(struct file_call *f, const struct options *o,
 	     struct value_result *r)
 {
@@ -128,13 +147,12 @@ int download(struct file_call *f, const struct options *o,
 				   : file_copy(f, content, fd);
 	if (!download_output_close(&out, content >= 0 && error == 0))
 		error = errno;
-	files_close(content);
 	meter_erase();
+	warn_of_index(content);
+	files_close(content);
 	if (error == 0)
 		return EXIT_DONE;
 	*r = value_failure(VALUE_FAILED, "cannot write to %.150s: %s", out.path,
-			   error == EEXIST
-				   ? "it exists; to replace it, give it as PATH"
-				   : strerror(error));
+			   explain_output(out.path, error));
 	return error == EEXIST ? EXIT_FAILED : EXIT_OUTPUT;
 }

@@ -123,7 +123,12 @@ static int put_file(struct value_client *c, struct options *o)
 		return status;
 	/* Even a confirmation may have come from this machine alone. */
 	r = upload_await_copy(&f);
-	return value_task_conclude(&r, "");
+	status = value_task_conclude(&r, "");
+	if (o->mirror && r.queued)
+		complain("peer: warning: if another machine has changed this "
+			 "folder meanwhile, repeat this upload once this "
+			 "machine is connected\n");
+	return status;
 }
 
 int command_put(struct options *o)

@@ -54,6 +54,19 @@ publish_folder() {
 	serves_folder beta "${@:2}"
 }
 
+# mirror_into_a_home HOST: the receipt names the settings, and the recipe of docs/hooks.md works.
+mirror_into_a_home() {
+	local upload='seedpeer-peer upload --mirror site home --applied'
+	on "$1" 'useradd -m kiosk; chmod 700 ~kiosk; mkdir site; seq 50000 >site/page
+		sed -i "s|^value = .*|value = /usr/bin/seedpeer-peer download --mirror home /home/kiosk/media|
+			s|^value_keys = .*|value_keys = file~home|" /etc/seedpeer/config.ini
+		systemctl restart seedpeer-peer@any'
+	eventually on "$1" "! $upload &>said && grep 'ProtectHome=tmpfs.*BindPaths' said"
+	on "$1" "$(documented hooks 'Hook sandbox' 2)"
+	eventually on "$1" "$upload"
+	on "$1" 'runuser -u kiosk cat ~kiosk/media/current/page | cmp - site/page'
+}
+
 # A hook replaces files that nginx's user reads through the folder's ACL, or its group.
 download_for_a_service() {
 	local version
@@ -95,4 +108,5 @@ folders() {
 	on_all 'ls -A /var/lib/seedpeer/peer-any/files | diff /dev/null -'
 	serves_folder alpha beta
 	download_for_a_service
+	mirror_into_a_home beta
 }
