@@ -23,8 +23,10 @@ MB, DAY = 1_000_000, 86400
 
 
 def write(source, key, ref, version):
+    """Also ends the exchange of values, for which a download would spend its whole --wait."""
     source.link.send_bytes(values_frame(record(
-        b"$file:" + digest(key.encode(), 16).hex().encode(), f" {key}{ref}".encode(), version)))
+        b"$file:" + digest(key.encode(), 16).hex().encode(), f" {key}{ref}".encode(), version),
+        round=1))
 
 
 def replace_without_content(net, host, old, version=1 << 50):
