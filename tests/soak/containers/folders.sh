@@ -61,7 +61,7 @@ mirror_into_a_home() {
 		sed -i "s|^value = .*|value = /usr/bin/seedpeer-peer download --mirror home /home/kiosk/media|
 			s|^value_keys = .*|value_keys = file~home|" /etc/seedpeer/config.ini
 		systemctl restart seedpeer-peer@any'
-	eventually on "$1" "! $upload &>said && grep 'ProtectHome=tmpfs.*BindPaths' said"
+	eventually on "$1" "! $upload --wait 5 &>said && grep 'ProtectHome=tmpfs.*BindPaths' said"
 	on "$1" "$(documented hooks 'Hook sandbox' 2)"
 	eventually on "$1" "$upload"
 	on "$1" 'runuser -u kiosk cat ~kiosk/media/current/page | cmp - site/page'
