@@ -294,6 +294,8 @@ EXPECTED["0.12.0"] = {
         "it looks for the new task post in the old manual",
     "test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it":
         "it looks for the metrics of posts in the old manual",
+    "test_folders.py::test_a_disk_error_at_any_step_leaves_a_whole_version":
+        "it expects the exact system calls of a switch, which now also renames the draft",
 }
 for version in "0.9.0", "0.10.0", "0.11.0", "0.12.0":
     EXPECTED[version]["test_library.py::test_only_the_public_functions_are_exported"] = (
