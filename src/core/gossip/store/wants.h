@@ -48,6 +48,7 @@ struct want {
 	int64_t asked_ms; /* when it was asked, or first held back, */
 	uint64_t brought; /* and what that link had brought till then */
 	int64_t hopeless_ms; /* since when nobody has it; -1: somebody has */
+	int64_t lag;         /* that link's lag when it was asked */
 	uint32_t answered;   /* that link's count when it was asked */
 	uint32_t heap_pos;
 };
