@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #define PROGRESS_MS 50
+#define HOLD_WAITS 4
 
 static bool forwards(const struct waiter *w)
 {
@@ -62,8 +63,11 @@ static bool is_held(const struct sim *s, const struct waiter *w)
 static bool waits_for_trailing(struct sim *s, struct waiter *w)
 {
 	link_set links = node_trailing(node_of(s, w));
+	int64_t most_ms = HOLD_WAITS * s->config.gossip.forward_wait_ms;
 
 	if (links == 0 || sim_now(s) >= w->deadline_ms)
+		return false;
+	if (!forwards(w) && sim_now(s) >= w->since_ms + most_ms)
 		return false;
 	if (sim_now(s) < w->look_ms && is_held(s, w))
 		return true;

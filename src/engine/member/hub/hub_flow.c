@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #define PROGRESS_MS 50 /* between looks at what a trailing link has moved */
+#define HOLD_WAITS 4   /* in forward_wait; one batch costs at most 3 (trail.c) */
 
 /* Returns the backlog above which a thread waits for that link.
  *
@@ -56,9 +57,15 @@ static int64_t hold_ms(struct hub *h, const struct link *from)
 	return until_ms;
 }
 
+/* Forwarded messages prolong the hold, and their publishers may not be waiting.
+ * A publisher here must still get its turn before its client times out. */
 static void wait_trailing(struct hub *h, const struct link *from,
-			  int64_t deadline_ms)
+			  int64_t since_ms, int64_t deadline_ms)
 {
+	int64_t most_ms = HOLD_WAITS * h->me->config->gossip.forward_wait_ms;
+
+	if (from == NULL)
+		deadline_ms = MIN(deadline_ms, since_ms + most_ms);
 	while (h->trailing != 0) {
 		int64_t until_ms = hold_ms(h, from), now_ms = clock_ms();
 
@@ -175,7 +182,7 @@ static void wait_room(struct hub *h, struct work *w, const struct link *from,
 	if (!room)
 		give_up_on(h, w, from != NULL);
 	if (from == NULL || w->delivered)
-		wait_trailing(h, from, deadline_ms);
+		wait_trailing(h, from, since_ms, deadline_ms);
 }
 
 void hub_wait_forwarded(struct hub *h, struct work *w)
