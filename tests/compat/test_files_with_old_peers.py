@@ -1,8 +1,10 @@
 """Releases without files store and relay their records, and never show them.
 Later ones exchange the content too."""
 
+import os
+
 import pytest
-from file_fleet import put
+from file_fleet import content_id, contents, put
 from net import wait_until
 from releases import only, since
 from value_host import WITH_HOOK, ValueHost, value_link
@@ -56,3 +58,27 @@ def test_files_travel_to_and_from_a_released_daemon(net, released):
         data = name.encode() * 3000000
         assert put(writer, name, data, "--confirm") == (0, ["new ok", "old ok"])
         assert reader.succeeds("--get", f"file~{name}").stdout == data
+
+
+@pytest.mark.slow
+@only("0.12.0")
+@pytest.mark.parametrize("old_one", ["writer", "reader"])
+def test_a_file_arrives_after_five_missed_versions_without_sketches(net, released, old_one):
+    def holds_version(host, data):
+        return content_id(data) in [path.name for path in contents(host)]
+
+    net.start_seeds(1)
+    how = {"writer": {}, "reader": {}, old_one: {"program": str(released / "bin" / "peer")}}
+    writer, reader = (ValueHost(net, name=name).up(**how[name]) for name in ("writer", "reader"))
+    data = first = os.urandom(1500000)
+    writer.succeeds("upload", "-", "x", input=data)
+    wait_until(lambda: holds_version(reader, data), 30, "the first version arrives")
+    reader.down()
+    for _ in range(5):
+        data = b"new" + data
+        writer.succeeds("upload", "-", "x", input=data)
+    wait_until(lambda: not holds_version(writer, first), 30, "the first version is removed")
+    reader.up(**how["reader"])
+    wait_until(lambda: holds_version(reader, data), 30, "the last version arrives")
+    assert reader.succeeds("download", "x", "-").stdout == data
+    assert "wrong data" not in reader.process.synced_log()
