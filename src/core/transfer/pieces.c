@@ -177,6 +177,7 @@ bool pieces_claim_sketch(struct pieces *p, unsigned source, struct extent *s)
 	if (o == NULL || o->sketched)
 		return false;
 	extend(p, o, source, PIECE_BYTES, s);
+	p->in_order[source] = true;
 	return true;
 }
 
@@ -230,8 +231,9 @@ void pieces_verify(struct pieces *p, uint32_t piece, bool correct)
 
 	if (o != NULL) {
 		p->held -= o->received;
-		*o = *open_at(p, open_count(p) - 1);
 		p->open.len -= sizeof *o;
+		memmove(o, o + 1,
+			(size_t)(open_at(p, open_count(p)) - o) * sizeof *o);
 	}
 	bitmap_set(p->begun, piece, correct);
 	bitmap_set(p->have, piece, correct);

@@ -194,6 +194,29 @@ TEST(a_piece_gets_one_sketch_and_then_requests_for_the_rest)
 	pieces_free(&p);
 }
 
+TEST(sketched_pieces_travel_in_order_for_the_stream)
+{
+	const bool none[PIECE_BLOCKS] = { 0 };
+	struct pieces p = { 0 };
+	struct rng rng = { 0 };
+	struct extent s[8], rest;
+
+	assert_true(pieces_reset(&p, UINT64_C(8) * PIECE_BYTES));
+	for (size_t i = 0; i < 8; i++) {
+		p.offers[0] = (const uint8_t *)(i == 0 ? "\x01" : "\xff");
+		assert_true(pieces_claim(&p, 0, BLOCK_BYTES, &rng, &s[i]));
+		assert_true(pieces_claim_sketch(&p, 0, &s[i]));
+	}
+	for (size_t i = 0; i < 8; i++)
+		assert_false(pieces_receive_sketch(&p, s[i], none));
+	for (uint32_t i = 0; i < 8; i++) {
+		assert_true(pieces_claim(&p, 0, PIECE_BYTES, &rng, &rest));
+		assert_int_equal(rest.offset / PIECE_BYTES, i);
+		pieces_verify(&p, i, pieces_receive(&p, rest));
+	}
+	pieces_free(&p);
+}
+
 TEST(the_answer_to_a_sketch_is_packed_and_never_shorter)
 {
 	const struct msg_part asked = { .length = 4096,
@@ -215,7 +238,7 @@ TEST(only_a_fast_connection_gives_up_sketches_that_fill_nothing)
 	for (int i = 0; i < 32; i++) {
 		assert_true(yield_wants_sketch(&y));
 		yield_note(&y, &m, 0);
-		assert_int_equal(yield_sketch_budget(&y, 8192), 8192);
+		assert_int_equal(yield_sketch_budget(&y, 8192), 4096);
 	}
 	assert_false(yield_wants_sketch(&y));
 	yield_note(&y, &m, 1000);
