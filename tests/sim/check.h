@@ -43,6 +43,11 @@ bool check_held_since(struct sim *s, uint32_t peer, uint32_t number,
 		      int64_t ms);
 /* Returns the links from which the peer wants that message. */
 link_set check_announcers(const struct sim *s, uint32_t peer, uint32_t number);
+/* Returns the link that has owed the peer that message since before `ms`, or
+ * LINK_NONE. */
+uint8_t check_asked_since(const struct sim *s, uint32_t peer, uint32_t number,
+			  int64_t ms);
+bool check_owes_nothing(const struct sim *s, uint32_t peer, uint8_t slot);
 /* Advances *v to the next seqs up to `last` that the peer does not want. */
 bool check_next_unwanted(const struct sim *s, uint32_t peer, uint64_t last,
 			 struct range *v);

@@ -2,6 +2,8 @@
 
 #include "sim/sim.h"
 
+#define TIMEOUT_MS 4000 /* the longest TO2 beside another announcer */
+
 /* A want does not count if its announcers have evicted the message since. */
 static bool has_fetched_since(struct sim *s, uint32_t peer, uint32_t number,
 			      int64_t ms)
@@ -45,6 +47,27 @@ void gaps_before_step(struct sim *s, uint32_t peer, const struct event *ev)
 		p->wanted_ms = sim_alloc(s->traffic.max, sizeof *p->wanted_ms);
 	for (size_t i = 0; i < ev->control->have.ranges.n; i++)
 		note_wanted(s, peer, &ev->control->have.ranges.v[i]);
+}
+
+bool gaps_awaits_slow_source(struct sim *s, uint32_t peer, uint32_t number)
+{
+	uint8_t asked = check_asked_since(s, peer, number, sim_now(s) - TIMEOUT_MS);
+	link_set sources = check_announcers(s, peer, number);
+	uint64_t rate;
+
+	if (asked == LINK_NONE)
+		return false;
+	rate = slow_path_rate(s, peers_neighbor(s, peer, asked), peer);
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		uint32_t other = peers_neighbor(s, peer, i);
+
+		if ((sources & link_bit(i)) == 0 || !check_owes_nothing(s, peer, i))
+			continue;
+		if (slow_path_rate(s, other, peer) > rate &&
+		    check_holds(s, other, number))
+			return true;
+	}
+	return false;
 }
 
 /* A verdict cannot cover what has reached a neighbor since the peer asked. */

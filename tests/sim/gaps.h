@@ -10,5 +10,8 @@ struct sim;
 void gaps_before_step(struct sim *s, uint32_t peer, const struct event *ev);
 /* Call it when the peer, or its ordered consumer, gives up the message. */
 void gaps_check(struct sim *s, uint32_t peer, uint32_t number, const char *who);
+/* Returns whether the peer has awaited the message from one neighbor for more
+ * than a timeout, although an idle, faster one offers it. */
+bool gaps_awaits_slow_source(struct sim *s, uint32_t peer, uint32_t number);
 
 #endif

@@ -59,11 +59,16 @@ bool lines_bytes_wait(struct sim *s, uint32_t peer, uint8_t slot)
 
 /* --- the sender ------------------------------------------------------- */
 
+static uint64_t rate_of(const struct sim *s, const struct conn *c, unsigned to)
+{
+	return slow_path_rate(s, c->side[!to].peer, c->side[to].peer);
+}
+
 /* The kernel's buffer grows with the distance. A relay adds two more. */
 static uint64_t kernel_bytes(const struct sim *s, const struct conn *c,
 			     unsigned to)
 {
-	uint64_t tuned = slow_rate(s, c->side[to].peer) * 2 * c->base_ms;
+	uint64_t tuned = rate_of(s, c, to) * 2 * c->base_ms;
 	bool relayed = s->peers.v[c->side[1].peer].reach == REACH_RELAYED;
 
 	return (relayed ? 3u : 1u) * SOCKET_BYTES + MIN(tuned, TUNED_BYTES);
@@ -155,6 +160,7 @@ static void carry(struct sim *s, uint32_t conn, unsigned to)
 	/* A closed end resets the connection, which frees the line. */
 	if (e->state != SIDE_CLOSED) {
 		bytes = MIN(bytes, d->left / d->pipes);
+		bytes = MIN(bytes, rate_of(s, &s->net.v[conn], to));
 		d->left -= bytes;
 	}
 	d->pipes--;

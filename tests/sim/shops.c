@@ -9,7 +9,12 @@
 
 bool has_shops(const struct sim *s)
 {
-	return s->options.slow_place == SLOW_SHOPS;
+	return s->options.slow_place == SLOW_SHOPS || has_slow_source(s);
+}
+
+bool has_slow_source(const struct sim *s)
+{
+	return s->options.slow_place == SLOW_SOURCE;
 }
 
 bool is_shop(const struct sim *s, uint32_t peer)

@@ -1,5 +1,6 @@
 /* The scenario of --slow MBITS:shops: servers publish, and every relayed peer
- * has a slow line. A server takes only 8 of them, so the others form chains. */
+ * has a slow line. A server takes only 8 of them, so the others form chains.
+ * With MBITS:source, only the paths from the last server to them are slow. */
 #ifndef SIM_SHOPS_H
 #define SIM_SHOPS_H
 
@@ -9,6 +10,7 @@
 struct sim;
 
 bool has_shops(const struct sim *s);
+bool has_slow_source(const struct sim *s);
 bool is_shop(const struct sim *s, uint32_t peer);
 /* Takes shops offline, and delays the stream until their links are down. */
 void shops_begin(struct sim *s);

@@ -23,10 +23,17 @@ uint64_t slow_rate(const struct sim *s, uint32_t peer)
 		    (s->traffic.left > 0 || sim_now(s) < s->faults.end_ms);
 
 	if (has_shops(s))
-		slow = is_shop(s, peer);
+		slow = is_shop(s, peer) && !has_slow_source(s);
 	return (uint64_t)((slow ? o->slow_mbits : o->line_mbits) *
 			  BYTES_PER_MS) +
 	       1;
+}
+
+uint64_t slow_path_rate(const struct sim *s, uint32_t from, uint32_t to)
+{
+	if (has_slow_source(s) && from == s->options.servers - 1 && is_shop(s, to))
+		return (uint64_t)(s->options.slow_mbits * BYTES_PER_MS) + 1;
+	return slow_rate(s, to);
 }
 
 /* --- which machine ----------------------------------------------------- */

@@ -32,6 +32,8 @@ void slow_tick(struct sim *s);
 void slow_delivered(struct sim *s, uint32_t peer);
 /* Returns the bytes that the peer's downlink carries in 1 ms. */
 uint64_t slow_rate(const struct sim *s, uint32_t peer);
+/* Returns how many of them can come from that neighbor. */
+uint64_t slow_path_rate(const struct sim *s, uint32_t from, uint32_t to);
 /* Tells whether healthy machines must not wait for the slow one. */
 bool slow_forbids_waiting(const struct sim *s);
 /* Call it when all is quiet, with usual_ms set if waiting is forbidden. */

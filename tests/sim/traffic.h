@@ -83,6 +83,8 @@ void traffic_publish_due(struct sim *s);
 /* One more batch of that peer. */
 void traffic_publish(struct sim *s, uint32_t peer, uint32_t count);
 
+/* Returns the size of that message, unless it is an alarm. */
+uint32_t traffic_data_bytes(const struct sim *s, uint32_t number);
 /* Draws the size of a batch, up to `most`. */
 uint32_t traffic_batch_size(struct sim *s, uint64_t most);
 /* Makes a batch of this peer or visitor. Returns its first number. */
