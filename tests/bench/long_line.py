@@ -2,7 +2,8 @@
 
 It is behind NAT, and the network has three servers. The references are an rsync daemon without
 encryption, and a NATS leaf node that mirrors a stream over TLS. Each time includes starting and
-connecting the distant program, except for the import and the backlog. Every job has a new network.
+connecting the distant program, except for the import, the backlog and our folder, which is timed from
+its upload until it is installed. Every job has a new network.
 """
 
 import json
@@ -25,7 +26,7 @@ from network import Failed
 from rows import Row
 
 FAR = 3  # our distant machine; the servers come before it
-MBIT, FILE_BYTES, DATA_BYTES = 40, 20_000, 100
+MBIT, FILE_BYTES, PICTURE_BYTES, DATA_BYTES = 40, 20_000, 200_000, 100
 QUICK_DIVISOR = 50
 Figures = dict[str, float]  # by unit
 
@@ -42,10 +43,10 @@ def texts(count: int) -> list[str]:
     return [os.urandom(DATA_BYTES // 2).hex() for _ in range(count)]
 
 
-def make_files(folder: Path, count: int) -> list[Path]:
+def make_files(folder: Path, count: int, size: int = FILE_BYTES) -> list[Path]:
     folder.mkdir()
     for i in range(count):
-        (folder / f"file{i}").write_bytes(os.urandom(FILE_BYTES))
+        (folder / f"file{i}").write_bytes(os.urandom(size))
     return list(folder.iterdir())
 
 
@@ -120,6 +121,17 @@ class Ours(Upload):
             raise Failed("a copy differs")
         return figures
 
+    def folder(self, count: int) -> Figures:
+        self.join()
+        source, copy = self.directory / "source", self.directory / "copy"
+        make_files(source, count, PICTURE_BYTES)
+        copy.mkdir()
+        with timed() as figures:
+            self.peer(0, "upload", "--mirror", source, "site", "--confirm", "--all")
+            self.peer(FAR, "download", "--mirror", "site", copy)
+        run(self, ["diff", "-r", source, copy / "current"])
+        return figures
+
     def messages(self, count: int) -> Figures:
         self.visit()
         self.peer(0, "send", text="\n".join(texts(count)))
@@ -166,8 +178,8 @@ class Rsync(Cluster):
                     "--no-detach"])
         self.wait(lambda: log.exists() and "listening" in log.read_text(), "rsync")
 
-    def fetch(self, count: int) -> Figures:
-        make_files(self.directory / "source", count)
+    def fetch(self, count: int, size: int = FILE_BYTES) -> Figures:
+        make_files(self.directory / "source", count, size)
         with timed() as figures:
             run(self, [*self.hosts.prefix(SHOP), "rsync", "-r", "--fsync",
                        f"rsync://{self.hosts.address(OFFICE)}/source/", "copy"])
@@ -209,6 +221,7 @@ class Mirror(Leaf):
 
 # Each job has a count, a title, our load, and the reference with its load.
 JOBS = ((100, "small files", Ours.files, Rsync, Rsync.fetch),
+        (200, "pictures in a folder", Ours.folder, Rsync, partial(Rsync.fetch, size=PICTURE_BYTES)),
         (100_000, "missed messages", Ours.messages, Mirror, Mirror.fetch),
         (20_000, "values", Ours.values, Mirror, partial(Mirror.fetch, keyed=True)),
         (20_000, "owned values", partial(Ours.values, owned=True), None, None),
