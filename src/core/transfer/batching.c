@@ -49,3 +49,9 @@ bool batching_wants_change(int64_t age_ms, int64_t rtt_ms, unsigned changes)
 	return age_ms - GROWTH_ROUND_TRIPS * rtt_ms >=
 	       CHANGE_MS << MIN(changes, DOUBLINGS_MAX);
 }
+
+bool batching_follows(uint64_t size, uint64_t first_size, bool awaited)
+{
+	return !awaited && MAX(size, first_size) <= BATCH_FILE_BYTES &&
+	       first_size <= 2 * size;
+}

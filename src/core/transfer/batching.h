@@ -32,5 +32,8 @@ bool batching_wants_help(int64_t age_ms, uint64_t taken, uint64_t missing);
 /* Tells whether a batch on a slow uplink should end, because its source may be
  * the limit. `changes` batches have ended so before. */
 bool batching_wants_change(int64_t age_ms, int64_t rtt_ms, unsigned changes);
+/* Tells whether a file waits for the relayed connection of another, which has
+ * first_size bytes. A much smaller file would wait too long on a slow line. */
+bool batching_follows(uint64_t size, uint64_t first_size, bool awaited);
 
 #endif

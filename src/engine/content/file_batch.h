@@ -66,4 +66,17 @@ bool file_batch_expects(const struct content *c, const struct blob *b,
 /* Ends batches whose source is silent, or may be slow. */
 void file_batch_review(struct content *c, int64_t now_ms);
 
+/* A dial through a seed and a slow start take seconds. So the small files of one
+ * writer share one connection to a relayed source, even before it is a batch. */
+
+/* Returns a small file that has such a connection to itself, or NULL. */
+const struct blob *file_batch_find_opener(const struct content *c,
+					  int64_t now_ms);
+/* Tells whether b can wait for the connection of `first`, which may be NULL. */
+bool file_batch_follows(const struct blob *b, const struct blob *first,
+			int64_t now_ms);
+/* Tells whether b should skip the source that its search has just chosen. */
+bool file_batch_replaces_dial(const struct content *c, const struct blob *b,
+			      int64_t now_ms);
+
 #endif

@@ -14,9 +14,10 @@
 
 #define DIGITS "0123456789"
 #define REPLACED "replaced "
+#define PINNED "\npinned "
 #define RELEASE " " FILE_PREFIX "seedpeer.deploy.content." /* NAME.SERIAL */
 #define VERSION_BITS 53
-#define LABEL_BYTES (2 * sizeof REPLACED "18446744073709551615\n" + TOPIC_MAX)
+#define LABEL_BYTES (3 * sizeof REPLACED "18446744073709551615\n" + TOPIC_MAX)
 
 void label_set(struct blob *b, const struct record *r)
 {
@@ -37,6 +38,12 @@ void label_set_replaced(struct blob *b, int64_t replaced_ms)
 	b->replaced_ms = replaced_ms;
 }
 
+void label_pin(struct blob *b)
+{
+	b->label_saved &= b->pinned;
+	b->pinned = true;
+}
+
 void label_save(const struct content *c, struct blob *b)
 {
 	char text[LABEL_BYTES];
@@ -44,8 +51,8 @@ void label_save(const struct content *c, struct blob *b)
 
 	if (b->label_saved || b->label == NULL || !b->on_disk)
 		return;
-	n = snprintf(text, sizeof text, "%s" REPLACED "%" PRId64 "\n", b->label,
-		     b->replaced_ms);
+	n = snprintf(text, sizeof text, "%s" REPLACED "%" PRId64 PINNED "%d\n",
+		     b->label, b->replaced_ms, b->pinned);
 	fd = open(folder_path(c, &b->ref.id, LABEL).s,
 		  O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	b->label_saved = fd >= 0 && folder_write(fd, text, (size_t)n, 0) == 0;
@@ -67,6 +74,7 @@ void label_load(const struct content *c, struct blob *b)
 				MAX(strtoll(end + strlen(REPLACED), NULL, 10),
 				    UNWRITTEN);
 	}
+	b->pinned = strstr(text, PINNED "1\n") != NULL;
 	b->label_saved = b->label != NULL;
 	b->release = b->label != NULL && strstr(b->label, RELEASE) != NULL;
 	files_close(fd);

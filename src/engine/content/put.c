@@ -37,10 +37,11 @@ static int reserve(struct content_put *p, uint64_t size)
 	if (size > c->me->config->store.file_max)
 		return EMSGSIZE;
 	catalog_lock(c);
-	do
+	do {
+		room_review(c);
 		error = catalog_reserve(c, more);
-	while (error == EAGAIN &&
-	       cond_wait_until(&c->news, &c->mu, deadline_ms));
+	} while (error == EAGAIN &&
+		 cond_wait_until(&c->news, &c->mu, deadline_ms));
 	mutex_unlock(&c->mu);
 	p->reserved += error == 0 ? more : 0;
 	return error == EAGAIN ? ENOSPC : error;
@@ -110,6 +111,7 @@ static int store_locked(struct content_put *p, struct blob *b)
 	if (b->keys == 0 && !b->on_disk)
 		b->drop_serial = UINT64_MAX; /* see release_locked */
 	b->on_disk = true;
+	label_pin(b);
 	label_save(c, b);
 	if (error == 0)
 		error = rename(p->path.s, folder_path(c, &b->ref.id, WHOLE).s)

@@ -59,3 +59,14 @@ TEST(only_a_long_batch_looks_for_another_source)
 	assert_true(batching_wants_change(11500, 150, 0));
 	assert_false(batching_wants_change(21499, 150, 1));
 }
+
+TEST(only_small_files_that_nobody_awaits_share_a_relayed_connection)
+{
+	assert_true(batching_follows(BATCH_FILE_BYTES, 1, false));
+	assert_true(batching_follows(1000, 2000, false));
+	assert_false(batching_follows(1000, 2000, true));
+	assert_false(batching_follows(1000, 2001, false));
+	assert_false(batching_follows(BATCH_FILE_BYTES + 1, 1, false));
+	assert_false(
+		batching_follows(BATCH_FILE_BYTES, BATCH_FILE_BYTES + 1, false));
+}

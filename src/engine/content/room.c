@@ -1,0 +1,227 @@
+/* Decides which folders fit. Some parts of a folder are useless without the
+ * rest, so a folder that cannot fit fetches none, and those that it has become
+ * *surplus*: they make way for other files (surplus.c). */
+#include "engine/content/content_impl.h"
+
+#include "core/file_verdict.h"
+#include "io/os/clock.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define INDEX_SHARE 10 /* a small index takes at most a tenth of the room */
+
+/* The keys of one folder. Its parts are *listed* if the index on this machine
+ * names them. The others belong to the next version, or to the last one. */
+struct folder_keys {
+	struct versions **keys;
+	size_t count;
+	struct blob *index; /* or NULL */
+	int64_t changed_ms;
+	struct space lacking, lacking_listed;
+	struct space held, held_unlisted;
+};
+
+static struct space lacking_of(const struct blob *b)
+{
+	return blob_lacks_room(b) ? space_of(b->ref.size - b->charged)
+				  : (struct space){ 0 };
+}
+
+/* Sets the verdict on a key. *loose is the room that removals can make. */
+static void set_refusal(const struct content *c, struct versions *v,
+			int refusal, struct space *loose)
+{
+	struct blob *b = v->current;
+
+	if (blob_is_surplus(c, b))
+		*loose = space_minus(*loose, blob_space(b));
+	b->refused_keys += (unsigned)((refusal != 0) - (v->refusal != 0));
+	v->refusal = refusal;
+	b->refusal = b->refused_keys == b->keys ? refusal : 0;
+	if (blob_is_surplus(c, b))
+		*loose = space_plus(*loose, blob_space(b));
+}
+
+static void mark_listed(struct content *c, const struct blob *index)
+{
+	const struct mirror *m = index != NULL ? index->mirror : NULL;
+
+	for (size_t i = 0; m != NULL && i < m->count; i++) {
+		struct blob *b = catalog_find(c, &m->parts[i]);
+
+		if (b != NULL)
+			b->index = index;
+	}
+}
+
+/* Takes the first folder of n sorted keys, and withdraws its verdicts. */
+static struct folder_keys first_folder(const struct content *c,
+				       struct versions **keys, size_t n,
+				       struct space *loose)
+{
+	struct folder_keys f = { .keys = keys };
+
+	while (f.count < n && keys[f.count]->folder == keys[0]->folder) {
+		struct versions *v = keys[f.count++];
+
+		set_refusal(c, v, 0, loose);
+		v->current->counted = false;
+		v->current->index = NULL;
+		f.changed_ms = MAX(f.changed_ms, v->changed_ms);
+		if (!v->is_part)
+			f.index = v->current;
+	}
+	return f;
+}
+
+/* Adds content to the sums of its folder, once even if several keys have it. */
+static void count(struct folder_keys *f, struct blob *b)
+{
+	bool wanted = f->index != NULL && blob_is_wanted(f->index);
+
+	if (b->counted || !(wanted || blob_is_wanted(b)))
+		return;
+	b->counted = true;
+	b->automatic = b->kept || (wanted && f->index->kept);
+	f->lacking = space_plus(f->lacking, lacking_of(b));
+	if (b == f->index)
+		return;
+	f->held = space_plus(f->held, blob_space(b));
+	if (b->index != NULL)
+		f->lacking_listed = space_plus(f->lacking_listed, lacking_of(b));
+	else
+		f->held_unlisted = space_plus(f->held_unlisted, blob_space(b));
+}
+
+/* `replaced` is the room of the parts whose deletions may be on their way. */
+static int judge(const struct content *c, const struct folder_keys *f,
+		 struct space need, struct space loose, struct space replaced)
+{
+	if (need.quota == 0)
+		return 0;
+	return file_judge_folder(
+		catalog_check_room(c, need, loose),
+		catalog_check_room(c, need, space_plus(loose, replaced)),
+		clock_ms() - f->changed_ms);
+}
+
+/* A small index is fetched in any case: it tells which parts are needed. */
+static bool is_small(const struct content *c, const struct blob *index,
+		     struct space loose)
+{
+	return catalog_check_room(c, space_of(INDEX_SHARE * index->ref.size),
+				  loose) == 0;
+}
+
+static void judge_folder(struct content *c, struct folder_keys *f,
+			 struct space *loose)
+{
+	int all, listed, index;
+
+	mark_listed(c, f->index);
+	for (size_t i = 0; i < f->count; i++)
+		count(f, f->keys[i]->current);
+	index = all = judge(c, f, f->lacking, *loose, f->held);
+	listed = judge(c, f, f->lacking_listed, *loose, f->held_unlisted);
+	if (all == 0)
+		c->room.admitted += f->lacking.quota;
+	else if (listed == 0)
+		c->room.admitted += f->lacking_listed.quota;
+	if (f->index != NULL && !blob_lacks_room(f->index))
+		index = listed;
+	else if (f->index != NULL && is_small(c, f->index, *loose))
+		index = 0;
+	for (size_t i = 0; i < f->count; i++) {
+		struct versions *v = f->keys[i];
+		int part = v->current->index != NULL ? listed : all;
+
+		set_refusal(c, v, v->is_part ? part : index, loose);
+	}
+}
+
+static void judge_folders(struct content *c, struct versions **keys, size_t n,
+			  struct space *loose)
+{
+	c->room.admitted = 0;
+	for (size_t at = 0; at < n;) {
+		struct folder_keys f = first_folder(c, keys + at, n - at, loose);
+
+		if (f.count > 1 || f.index == NULL) /* it is no plain file */
+			judge_folder(c, &f, loose);
+		at += f.count;
+	}
+}
+
+static int by_folder(const void *a, const void *b)
+{
+	const struct versions *const *x = a, *const *y = b;
+
+	return ((*x)->folder > (*y)->folder) - ((*x)->folder < (*y)->folder);
+}
+
+/* Logs the refusal of a folder once, instead of that of each part. */
+static void report(struct content *c, struct versions *v)
+{
+	struct plain_text key = label_key(v->current);
+
+	if (v->is_part || v->refusal == EAGAIN)
+		return;
+	if (v->refusal != 0 && !v->reported)
+		log_warn(c->me->log, "files", "cannot store the folder %.*s: %s",
+			 (int)key.n, key.at, content_error_text(v->refusal));
+	v->reported = v->refusal != 0;
+}
+
+/* Each folder may count on the surplus of the others. The earlier verdicts
+ * stand meanwhile, so two folders never take room from each other in turn. */
+static void judge_all(struct content *c, struct versions **keys,
+		      struct space loose)
+{
+	size_t n = 0;
+
+	for (uint32_t slot = 0; slot < slot_count(c); slot++)
+		if (versions_at(c, slot) != NULL)
+			keys[n++] = versions_at(c, slot);
+	for (size_t i = 0; i < n; i++) {
+		int earlier = keys[i]->refusal;
+
+		keys[i]->refusal = 0;
+		set_refusal(c, keys[i], earlier, &loose);
+	}
+	qsort(keys, n, sizeof(void *), by_folder);
+	judge_folders(c, keys, n, &loose);
+	judge_folders(c, keys, n, &loose); /* with the surplus of later ones */
+	c->room.refuses = false;
+	for (size_t i = 0; i < n; i++) {
+		c->room.refuses |= keys[i]->refusal != 0;
+		report(c, keys[i]);
+	}
+}
+
+void room_review(struct content *c)
+{
+	struct space lacking = { 0 }, loose = { 0 };
+	struct versions **keys;
+
+	if (clock_ms() < c->room.review_ms)
+		return;
+	c->room.review_ms = clock_ms() + ROOM_MS;
+	if (clock_ms() >= c->room.paused_ms)
+		c->room.paused_ms = 0;
+	for (struct blob *b = c->blobs; b != NULL; b = b->next) {
+		b->refused_keys = 0;
+		b->refusal = 0;
+		if (b->keys > 0)
+			lacking = space_plus(lacking, lacking_of(b));
+		else if (b->holds == 0)
+			loose = space_plus(loose, blob_space(b));
+	}
+	if (!c->room.refuses && catalog_check_room(c, lacking, loose) == 0)
+		return;
+	keys = calloc(slot_count(c) + 1, sizeof(void *));
+	if (keys != NULL)
+		judge_all(c, keys, loose);
+	free(keys);
+}

@@ -1,0 +1,214 @@
+"""A folder that cannot fit takes no room from other files (R29)."""
+
+import os
+
+import pytest
+from file_fleet import put
+from folder_index import index_of, part_name
+from net import wait_until
+from test_file_batches import file_of
+from test_file_transfer import File, Source, send, stored
+from value_host import pair, single, values_frame
+
+PART = 10_000
+REFUSAL = "cannot store the folder file~m: no room within [store] files_quota"
+
+
+class Folder:
+    def __init__(self, count, name="m", first=0, padding=0):
+        self.parts = [file_of(f"file~{part_name(name, first + i)}", os.urandom(PART))
+                      for i in range(count)]
+        self.index = file_of(f"file~{name}", index_of([part.data for part in self.parts])
+                             + bytes(padding))
+        self.files = [*self.parts, self.index]
+
+    def held(self, host):
+        return [part for part in self.parts if part.path(host).exists()]
+
+
+class Holder(Source):
+    """It notes probes, and leaves them unanswered while `waiting` is a list."""
+
+    def __init__(self, net, host, *files):
+        self.probed, self.waiting, self.folder = [], None, {}
+        super().__init__(net, host, *files)
+        self.link.send_bytes(values_frame(round=1))  # or a download would wait for its values
+
+    def answer(self, link, got):
+        if not got.fields.get("probe"):
+            super().answer(link, got)
+        elif self.waiting is not None:
+            self.waiting.append(link)
+        else:
+            self.probed.append(got["file"])
+            send(link, "File", state="whole" if got["file"] in self.files else "no-room",
+                 **self.folder)
+
+    def offer(self, *files):
+        self.files.update({file.ref: file for file in files})
+        return self.announce(*files)
+
+
+def reaches(host, file, state):
+    wait_until(lambda: file.state(host) == state, what=f"the file is {state}")
+
+
+def small(net, **settings):
+    return single(net, store__files_quota="58000", liveness__timeout="1h", **settings)
+
+
+def filled(net, writer="fake", **settings):
+    """Returns a machine with five of eight parts, and labels as earlier releases wrote them."""
+    host, folder = small(net, **settings), Folder(8)
+    host.down()
+    for file in *folder.parts[:5], folder.index:
+        file.plant(host)
+        file.path(host, ".key").write_text(f"1 {file.key}\nreplaced 0\n")
+    holder = Holder(net, host.up(), *folder.files).announce(*folder.files, writer=writer)
+    reaches(host, folder.index, "no-room")
+    return host, folder, holder
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("padding", [0, 30_000])
+def test_only_a_small_index_is_fetched_until_the_folder_fits(net, padding):
+    host, folder, other = small(net), Folder(8, padding=padding), File(50_000)
+    holder = Holder(net, host).offer(*folder.files)
+    reaches(host, folder.index, "no-room")
+    holder.offer(other)
+    other.arrives(host)
+    assert holder.sent == other.size + (0 if padding else len(folder.index.data))
+    host.reload(store__files_quota="1M")
+    reaches(host, folder.index, "whole")
+    log = host.process.log_text()
+    assert log.count(REFUSAL) == log.count("no room") == 1
+
+
+def test_a_part_that_a_user_asks_for_is_fetched(net):
+    host, folder = small(net), Folder(8)
+    Holder(net, host).offer(*folder.files)
+    reaches(host, folder.index, "no-room")
+    assert host.run("download", "m", "-").returncode == 1
+    assert host.succeeds("download", part_name("m", 3), "-").stdout == folder.parts[3].data
+    assert folder.held(host) == [folder.parts[3]]
+
+
+def test_content_counts_once_and_is_fetched_for_a_key_outside_the_folder(net):
+    host, large, twins = small(net), Folder(8), Folder(3, "twins")
+    copies = [file_of(f"file~{part_name('twins', 3 + i)}", twins.parts[0].data) for i in range(5)]
+    plain = file_of("file~plain", large.parts[0].data)
+    Holder(net, host).offer(*large.files, *twins.files, *copies, plain)
+    reaches(host, twins.index, "whole")
+    plain.arrives(host)
+    assert large.held(host) == large.parts[:1]
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("keep", ["file~>", "file~m file~other"])
+def test_a_file_takes_the_room_that_it_needs_and_nothing_is_fetched_again(net, keep):
+    host, folder, holder = filled(net, store__keep_files=keep)
+    other = file_of("file~other", os.urandom(25_000))
+    holder.offer(other)
+    other.arrives(host)
+    kept = folder.held(host)
+    assert len(kept) == 3 and [part.state(host) for part in kept] == ["whole"] * 3
+    assert {name[:64] for name in stored(host)} == {f.id for f in (*kept, other, folder.index)}
+    assert len(holder.probed) == 3 and folder.index.state(host) == "no-room"
+    holder.announce(other, deleted=True)
+    host.wait_status(files_bytes=3 * PART + len(folder.index.data))
+    assert put(host, "local", bytes(55_000))[0] == 0
+    assert holder.sent == len(other.data) and not folder.held(host)
+    host.reload(store__files_quota="1M")
+    reaches(host, folder.index, "whole")
+    assert "dropped 20000 bytes" in host.process.log_text()
+
+
+def test_a_folder_that_fits_takes_the_room_after_one_question(net):
+    host, folder, holder = filled(net)
+    holder.folder = {"folders": True, "folder_held": 9 * PART}
+    other = Folder(4, "other")
+    holder.offer(*other.files)
+    reaches(host, other.index, "whole")
+    assert holder.probed == [folder.index.ref] and len(folder.held(host)) == 1
+    assert host.process.log_text().count("no room") == 1
+
+
+def test_one_of_two_folders_arrives_if_both_do_not_fit(net):
+    host, folders = small(net), [Folder(4, "a"), Folder(4, "b")]
+    holder = Holder(net, host).offer(*sum(zip(*(folder.files for folder in folders)), ()))
+    wait_until(lambda: {folder.index.state(host) for folder in folders} == {"whole", "no-room"})
+    assert holder.sent < 8 * PART
+
+
+@pytest.mark.sanitize
+def test_the_last_copy_stays_until_another_machine_has_it(net):
+    host, folder, holder = filled(net)
+    holder.files, other = {folder.parts[2].ref: folder.parts[2]}, File(25_000)
+    holder.offer(other)
+    reaches(host, other, "no-room")
+    assert folder.held(host) == folder.parts[:2] + folder.parts[3:5]
+    Holder(net, host, *folder.files)
+    wait_until(lambda: host.run("download", other.key[5:], "-").stdout == other.data)
+
+
+@pytest.mark.sanitize
+def test_a_part_is_no_copy_while_it_is_offered_and_a_download_saves_it(net):
+    host, folder, holder = filled(net)
+    holder.waiting, other = [], File(55_000)
+    holder.offer(other)
+    wait_until(lambda: holder.waiting)
+    assert [part.state(host) for part in folder.parts[:5]] == ["fetching"] * 5
+    host.succeeds("download", part_name("m", 1), "-")
+    send(holder.waiting[0], "File", state="whole", folders=True, folder_held=9 * PART)
+    reaches(host, other, "no-room")
+    wait_until(lambda: folder.held(host) == folder.parts[1:2])
+
+
+def test_downloads_uploads_and_shared_content_stay_after_a_restart(net):
+    host, folder, holder = filled(net)
+    holder.offer(file_of("file~plain", folder.parts[2].data))
+    host.succeeds("download", part_name("m", 0), "-")
+    host.put({folder.parts[1].key: folder.parts[1].ref})
+    host.down()
+    large, other = File(35_000), File(25_000)
+    holder = Holder(net, host.up(), *folder.files).offer(large)
+    reaches(host, large, "no-room")
+    assert not holder.probed
+    holder.offer(other)
+    other.arrives(host)
+    assert folder.held(host) == folder.parts[:3]
+
+
+@pytest.mark.parametrize("how", [{"store__keep_files": "none"},
+                                 {"writer": "me", "peer__name": "me"}], ids=str)
+def test_downloads_and_uploads_of_an_earlier_release_stay(net, how):
+    host, folder, _ = filled(net, **how)
+    assert host.run("upload", "-", "other", input=bytes(25_000)).returncode == 1
+    assert folder.held(host) == folder.parts[:5]
+
+
+def test_a_whole_folder_stays_and_its_next_version_waits_for_the_deletions(net):
+    host, old, new, other = small(net), Folder(5), Folder(5, first=5), File(25_000)
+    holder = Holder(net, host, *new.files).offer(*old.files)
+    reaches(host, old.index, "whole")
+    holder.offer(*new.parts, other)
+    reaches(host, other, "no-room")
+    holder.announce(other, deleted=True)
+    assert old.index.state(host) == "whole" and new.parts[0].state(host) == "fetching"
+    host.run("upload", "-", "m", "--wait=0", input=new.index.data)
+    reaches(host, new.index, "fetching")
+    assert not new.held(host)
+    holder.announce(*old.parts, deleted=True)
+    reaches(host, new.index, "whole")
+    assert REFUSAL not in host.process.log_text()
+
+
+def test_a_daemon_vouches_for_the_parts_of_its_folder(net):
+    host, writer = pair(net, store__files_quota="58000", peer__name="small")
+    folder = Folder(8)
+    for file in folder.parts[:5]:
+        file.put(writer).arrives(host)
+    for file in folder.files[5:]:
+        writer.run("upload", "-", file.key[5:], "--wait=1", input=file.data)
+    assert put(writer, "other", bytes(50_000), "--confirm")[0] == 0
+    assert not folder.held(host)
