@@ -61,6 +61,17 @@ def test_an_export_is_imported_as_new_writes(net):
     assert after == before and len(after) == 23
 
 
+def test_an_import_says_how_far_it_came(net):
+    """A request has nine of these values, and the table has room for one request."""
+    host = single(net, store__max_values="768K")
+    assert "imported" not in host.put({"small": "1"})
+    lines = as_import(block(*(f"k{i:02}" for i in range(20))))
+    host.fails(1, "only 9 values were written, up to the key k08\n", "put", "--json", input=lines)
+    refused = host.run("put", "--json", input=as_import(block(*"abcdefg")))
+    assert refused.returncode == 1 and b"were written" not in refused.stderr
+    assert len(host.rows()) == 10
+
+
 def test_bad_input_changes_nothing(net):
     host = single(net)
     host.put({"a": "kept"})
