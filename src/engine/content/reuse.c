@@ -63,9 +63,12 @@ bool reuse_prepare(struct reuse *r, struct waker *w, int64_t deadline_ms,
 	mutex_lock(&c->mu);
 	if (d->chunks == NULL)
 		d->chunks = chunk_index_new(&r->ref);
-	if (d->chunks == NULL)
+	if (d->chunks == NULL) {
+		mutex_unlock(&c->mu);
 		reuse_close(r);
-	while (reuse_is_pending(r) && !waker_stopped(w) &&
+		return true;
+	}
+	while (r->index == NULL && !waker_stopped(w) &&
 	       clock_ms() < deadline_ms) {
 		if (d->indexing)
 			cond_wait_until(&c->news, &c->mu, clock_ms() + TURN_MS);
@@ -75,7 +78,7 @@ bool reuse_prepare(struct reuse *r, struct waker *w, int64_t deadline_ms,
 			index_piece_locked(c, r, buffer);
 	}
 	mutex_unlock(&c->mu);
-	return !reuse_is_pending(r);
+	return r->index != NULL;
 }
 
 bool reuse_fill(struct reuse *r, const struct msg_part *m, uint8_t *data,

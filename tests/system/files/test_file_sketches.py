@@ -116,8 +116,8 @@ def test_only_the_chunks_around_a_change_travel(net, key):
     new = source.offer(version(NEW, key))
     new.arrives(host)
     assert 0 < source.sent < CHANGE
-    assert sorted(got["offset"] for got in source.sketches) == list(range(0, new.size, PIECE))
-    assert {got["budget"] for got in source.sketches} == {2048}
+    assert {got["offset"] for got in source.sketches} == set(range(0, new.size, PIECE))
+    assert source.sketches[0]["budget"] == 2048
     host.wait_status(files_received_bytes=new.size + len(new.list))
     wait_until(lambda: not open_content(host), what="the base is closed")
 
@@ -140,7 +140,7 @@ def test_a_false_sketch_only_costs_bytes(net, reply, wrong):
     host, source = holder(net)
     source.reply = reply
     source.offer(version(NEW)).arrives(host)
-    assert 0 < len(source.sketches) <= 5 and source.sent >= len(NEW)
+    assert 0 < len(source.sketches) <= 5 * len(source.transfers) and source.sent >= len(NEW)
     assert ("wrong data" in host.process.synced_log()) == wrong
 
 
@@ -196,6 +196,26 @@ def test_a_better_base_gets_its_own_index(net):
     assert source.sent < CHANGE
 
 
+def with_slow_disk(net):
+    host = single(net)
+    host.env.update(preloaded("read_shim", net.directory))
+    host.restart()
+    return host, host.directory / "read.slow"
+
+
+def test_several_sources_share_the_index(net):
+    """The first version shows a fast uplink, so that all are asked at once."""
+    host, slow = with_slow_disk(net)
+    sources, new = [Sketcher(net, host) for _ in range(3)], version(NEW)
+    for source in sources:
+        source.files[new.ref] = new
+    sources[0].offer(version(OLD)).arrives(host)
+    before = sources[0].sent
+    slow.write_bytes(bytes(50))
+    sources[0].offer(new).arrives(host)
+    assert sum(source.sent for source in sources) - before < 2 * CHANGE
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("stops", [False, True])
 def test_a_slow_disk_shows_progress_and_holds_no_place_at_the_source(net, stops):
@@ -203,11 +223,9 @@ def test_a_slow_disk_shows_progress_and_holds_no_place_at_the_source(net, stops)
         with client.Conn(host.listen) as conn:
             return ask(conn, "Get File", file=new.ref, probe=True).fields.get("received", 0)
 
-    host = single(net)
-    host.env.update(preloaded("read_shim", net.directory))
-    host.restart()
+    host, slow = with_slow_disk(net)
     version(bytes(200 * PIECE) + OLD).put(host)
-    source, slow = Sketcher(net, host), host.directory / "read.slow"
+    source = Sketcher(net, host)
     slow.write_bytes(bytes(400))
     new = source.offer(version(NEW))
     wait_until(lambda: source.transfers and source.transfers[0].over, what="it leaves the source")
