@@ -1,5 +1,6 @@
 #include "core/transfer/sketch.h"
 
+#include "base/big_endian.h"
 #include "base/hash128.h"
 
 #include <stdlib.h>
@@ -56,12 +57,10 @@ uint32_t sketch_of(struct bytes data, uint8_t out[SKETCH_BYTES])
 	uint32_t length = 0;
 
 	for (size_t at = 0, n; at < data.n; at += n) {
-		uint64_t name;
-
 		n = chunk_length(data.at + at, data.n - at);
-		name = name_of(data.at + at, n);
-		for (int shift = 56; shift >= 0; shift -= 8)
-			out[length++] = (uint8_t)(name >> shift);
+		big_endian_write(out + length, CHUNK_NAME_BYTES,
+				 name_of(data.at + at, n));
+		length += CHUNK_NAME_BYTES;
 	}
 	return length;
 }
@@ -112,10 +111,9 @@ static size_t parse(const struct msg_part *m, const uint8_t *sketch,
 	if (count > CHUNKS_MAX || m->packed % CHUNK_NAME_BYTES != 0)
 		return 0;
 	for (size_t i = 0; i < count; i++) {
-		uint64_t name = 0;
+		uint64_t name = big_endian(sketch + i * CHUNK_NAME_BYTES,
+					   CHUNK_NAME_BYTES);
 
-		for (size_t k = 0; k < CHUNK_NAME_BYTES; k++)
-			name = name << 8 | *sketch++;
 		all[i] = (struct sought_chunk){ name, .at = at };
 		at += (uint16_t)name;
 	}
