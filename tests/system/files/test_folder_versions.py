@@ -31,6 +31,12 @@ def writes(host, tree):
     return calls.count("write")
 
 
+def fail_at_the_film(host):
+    done = host.net.run(*host.prefix, "sh", "-c", 'trap "" XFSZ; ulimit -f 1; exec "$@"', "-",
+                        PEER, *DOWNLOAD, timeout=100)
+    assert b"www/current/film: File too large" in done.stderr
+
+
 def add_cache(folder, mode=0o755):
     cache = folder / "__pycache__"
     cache.mkdir()
@@ -86,6 +92,29 @@ def test_a_segment_is_synced_before_the_next_and_is_not_read_again(net):
     assert traced(host)[1].count("write") == 1
 
 
+def test_a_finished_part_is_not_read_again(net):
+    """Otherwise, many films would use up each run of a hook. Only reading finds this edit."""
+    host = single(net)
+    publish(host, {"a": PICTURE, "film": FILM})
+    interrupt(host, 2 * CHUNK)
+    part, = private(host, "draft/a")
+    sealed = part.stat().st_mtime_ns
+    part.chmod(0o644)
+    part.write_bytes(PICTURE[::-1])
+    part.chmod(0o444)
+    os.utime(part, ns=(0, sealed))
+    assert install(host) == {"a": PICTURE[::-1], "film": FILM}
+
+
+def test_a_failure_after_a_dropped_draft_names_its_own_file(net):
+    host = single(net)
+    publish(host, {"film": FILM})
+    interrupt(host, CHUNK)
+    private(host, "draft")[0].chmod(0o555)
+    publish(host, {"a": b"text", "film": FILM})
+    fail_at_the_film(host)
+
+
 def test_the_copies_of_a_withdrawn_version_are_freed(net):
     host = single(net)
     switch(host, {"a": b"first"})
@@ -101,9 +130,7 @@ def test_a_disk_error_drops_unfinished_work_but_another_failure_keeps_it(net):
     host = single(net)
     publish(host, {"a": b"text", "film": FILM})
     interrupt(host, 5 * CHUNK)
-    done = net.run(*host.prefix, "sh", "-c", 'trap "" XFSZ; ulimit -f 1; exec "$@"', "-", PEER,
-                   *DOWNLOAD, timeout=100)
-    assert b"www/current/film: File too large" in done.stderr
+    fail_at_the_film(host)
     assert [path.stat().st_size for path in private(host, "*/*")] == [5 * CHUNK, 4]
     assert traced(host, 4)[0] == 74 and private(host) == []
 
@@ -117,6 +144,18 @@ def test_unfinished_work_takes_no_room_from_the_next_version(net, tree, expected
         publish(host, {"a": OTHER, "b": FILM + FILM})
         interrupt(host, 18 * CHUNK)
         assert writes(host, tree) == expected and len(private(host)) == 1
+
+
+@needs_root
+def test_a_refusal_after_a_dropped_draft_has_one_reason(net):
+    host = single(net)
+    with small_disk(host, f"size={15 * CHUNK}"):
+        publish(host, {"film": FILM})
+        interrupt(host, CHUNK)
+        publish(host, {"film": FILM, "other": OTHER})
+        done = host.run(*DOWNLOAD)
+        assert done.returncode == 74 and done.stderr.count(b"not enough space") == 1
+        assert private(host) == []
 
 
 @needs_root

@@ -63,7 +63,7 @@ static int times_said(const char *text)
 }
 
 struct expected {
-	int scans, warnings;
+	int scans, warnings, rereads;
 	bool fails;
 	void (*undo)(void); /* restores the folder that the version has */
 };
@@ -84,7 +84,7 @@ static void check(void (*editor)(void), struct expected e)
 	resize("z/page", 1);
 	id = scan(editor);
 	assert_int_equal(scans, e.scans);
-	assert_int_equal(film_reads, 2);
+	assert_int_equal(film_reads, 2 + e.rereads);
 	assert_int_equal(times_said(".git"), 1);
 	assert_int_equal(times_said("keeps changing"), e.warnings);
 	if (e.undo != NULL)
@@ -126,6 +126,32 @@ TEST(a_second_scan_finds_what_has_changed)
 	check(move_the_page, (struct expected){ .scans = 2 });
 	check(move_a_listed_file, (struct expected){ .scans = 2 });
 	check(extend_a_film, (struct expected){ .scans = 2 });
+}
+
+/* Keeps the inode, the size and the time of modification, as cp -p can. */
+static void overwrite_a_film(void)
+{
+	struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
+	struct stat old, st;
+	int fd;
+
+	if (scans > 1)
+		return;
+	fd = open("a/film", O_WRONLY | O_CLOEXEC);
+	assert_int_equal(fstat(fd, &old), 0);
+	assert_int_equal(write(fd, "x", 1), 1);
+	times[1] = old.st_mtim;
+	do { /* until the file system's clock has ticked */
+		assert_int_equal(futimens(fd, times), 0);
+		assert_int_equal(fstat(fd, &st), 0);
+	} while (st.st_ctime == old.st_ctime &&
+		 st.st_ctim.tv_nsec == old.st_ctim.tv_nsec);
+	assert_int_equal(close(fd), 0);
+}
+
+TEST(an_overwritten_part_is_read_again)
+{
+	check(overwrite_a_film, (struct expected){ .scans = 2, .rereads = 1 });
 }
 
 static void extend_the_log(void)
