@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #define PROGRESS_MS 50
-#define HOLD_WAITS 4
 
 static bool forwards(const struct waiter *w)
 {
@@ -63,7 +62,7 @@ static bool is_held(const struct sim *s, const struct waiter *w)
 static bool waits_for_trailing(struct sim *s, struct waiter *w)
 {
 	link_set links = node_trailing(node_of(s, w));
-	int64_t most_ms = HOLD_WAITS * s->config.gossip.forward_wait_ms;
+	int64_t most_ms = s->config.gossip.publish_wait_ms * 4 / 5;
 
 	if (links == 0 || sim_now(s) >= w->deadline_ms)
 		return false;

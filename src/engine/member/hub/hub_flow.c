@@ -8,7 +8,6 @@
 #include <sys/param.h>
 
 #define PROGRESS_MS 50 /* between looks at what a trailing link has moved */
-#define HOLD_WAITS 4   /* in forward_wait; one batch costs at most 3 (trail.c) */
 
 /* Returns the backlog above which a thread waits for that link.
  *
@@ -58,11 +57,12 @@ static int64_t hold_ms(struct hub *h, const struct link *from)
 }
 
 /* Forwarded messages prolong the hold, and their publishers may not be waiting.
- * A publisher here must still get its turn before its client times out. */
+ * A publisher here must still get its turn before its client times out, which
+ * by default takes publish_wait. Earlier turns would cost the neighbor more. */
 static void wait_trailing(struct hub *h, const struct link *from,
 			  int64_t since_ms, int64_t deadline_ms)
 {
-	int64_t most_ms = HOLD_WAITS * h->me->config->gossip.forward_wait_ms;
+	int64_t most_ms = h->me->config->gossip.publish_wait_ms * 4 / 5;
 
 	if (from == NULL)
 		deadline_ms = MIN(deadline_ms, since_ms + most_ms);
