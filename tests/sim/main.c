@@ -173,12 +173,6 @@ static void complain(struct sim *s, const struct account *a)
 			     "peer %u misses message %u, which is owed to it "
 			     "and held by a neighbor",
 			     a->peer, a->number);
-	else if (a->silent > 0)
-		check_failed(
-			s, "R10",
-			"%llu messages are missing without a word, message "
-			"%u at peer %u is one",
-			(unsigned long long)a->silent, a->number, a->peer);
 	else if (a->wrong > 0 && check_all_fits(s))
 		check_failed(s, "R10",
 			     "peer %u says that message %u is lost, which a "
@@ -202,6 +196,20 @@ static void complain(struct sim *s, const struct account *a)
 			     "peer %u has not caught up with message %u, which "
 			     "a neighbor holds",
 			     a->peer, a->number);
+}
+
+/* Only the first failure is printed, so those that scripts/sim-expected.txt
+ * accepts come last, where they hide no other. */
+static void check_known_limits(struct sim *s, const struct account *a)
+{
+	if (a->silent > 0)
+		check_failed(
+			s, "R10",
+			"%llu messages are missing without a word, message "
+			"%u at peer %u is one",
+			(unsigned long long)a->silent, a->number, a->peer);
+	if (s->options.slow && !has_shops(s))
+		slow_check_delay(s);
 }
 
 /* Returns how long the stream takes if the slow machine is healthy. */
@@ -236,7 +244,7 @@ int main(int argc, char **argv)
 	if (s->options.slow && !has_shops(s) && s->check.violations == 0) {
 		if (slow_forbids_waiting(s))
 			s->slow.usual_ms = usual_ms(s, argc, argv);
-		slow_check(s);
+		slow_check_losses(s);
 	}
 	if (s->check.violations == 0)
 		check_quiet(s);
@@ -250,6 +258,7 @@ int main(int argc, char **argv)
 		values_run(s);
 	if (s->options.machines)
 		machines_run(s);
+	check_known_limits(s, &r.account);
 	report_print(s, &r);
 	well = s->check.violations == 0 && r.account.lost == 0;
 	sim_free(s);

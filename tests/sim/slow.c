@@ -170,7 +170,7 @@ bool slow_forbids_waiting(const struct sim *s)
 	return s->slow.stores < 1.0 / 3;
 }
 
-void slow_check(struct sim *s)
+void slow_check_losses(struct sim *s)
 {
 	const struct options *o = &s->options;
 	const struct slow *w = &s->slow;
@@ -183,6 +183,13 @@ void slow_check(struct sim *s)
 				     "%s peer %u loses %u messages",
 				     i != w->peer ? "healthy" : "slow", i,
 				     count_lost(s, i));
+}
+
+void slow_check_delay(struct sim *s)
+{
+	const struct options *o = &s->options;
+	const struct slow *w = &s->slow;
+
 	if (slow_forbids_waiting(s) &&
 	    w->took_ms >
 		    w->usual_ms + NOTICE_MS + DETOUR_TRIPS * o->latency_max_ms)

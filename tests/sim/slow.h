@@ -36,7 +36,8 @@ uint64_t slow_rate(const struct sim *s, uint32_t peer);
 uint64_t slow_path_rate(const struct sim *s, uint32_t from, uint32_t to);
 /* Tells whether healthy machines must not wait for the slow one. */
 bool slow_forbids_waiting(const struct sim *s);
-/* Call it when all is quiet, with usual_ms set if waiting is forbidden. */
-void slow_check(struct sim *s);
+/* Call these when all is quiet, with usual_ms set if waiting is forbidden. */
+void slow_check_losses(struct sim *s);
+void slow_check_delay(struct sim *s);
 
 #endif
