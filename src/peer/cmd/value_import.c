@@ -72,15 +72,6 @@ int import_records(struct value_client *c, const struct record *v, size_t n,
 	return value_task_conclude(&r, "");
 }
 
-static int prepare_and_import(struct value_client *c, const struct options *o,
-			      const struct record *v, size_t n,
-			      struct buf *stamps)
-{
-	int status = applied_prepare(o, n);
-
-	return status == EXIT_DONE ? import_records(c, v, n, stamps) : status;
-}
-
 /* --- put --json --- */
 
 /* Reads a line with its newline, and returns the length; 0 at the end. Of a
@@ -133,25 +124,6 @@ static int read_import(const struct options *o, struct buf *records)
 	return EXIT_DONE;
 }
 
-int import_lines(struct value_client *c, const struct options *o,
-		 struct buf *stamps)
-{
-	struct buf records = { 0 }, sorted = { 0 };
-	int status = read_import(o, &records);
-	size_t n = values_sort(bytes_of(&records), true, &sorted);
-	const struct record *v = (const void *)sorted.data;
-
-	if (records.failed || sorted.failed)
-		status = value_task_fail("not written", strerror(ENOMEM));
-	if (status == EXIT_DONE)
-		status = prepare_and_import(c, o, v, n, stamps);
-	if (status == EXIT_DONE)
-		hint_not_owned(v, n);
-	buf_free(&sorted);
-	buf_free(&records);
-	return status;
-}
-
 /* --- delete --matching --- */
 
 /* Appends a deletion for each matching value, if the table is complete. */
@@ -180,7 +152,7 @@ static int read_matching(struct value_client *c, const struct options *o,
 /* Prints the number of deletions; with --json, stdout has only the members'
  * results. None is a failure if they are to be confirmed, because a repetition
  * would otherwise succeed without asking anyone. */
-static int print_deleted(const struct options *o, size_t n, bool confirms)
+static int print_deleted(const struct options *o, size_t n)
 {
 	struct buf line = { 0 };
 
@@ -190,26 +162,33 @@ static int print_deleted(const struct options *o, size_t n, bool confirms)
 		buf_fmt(&line, "%zu\n", n);
 	if (value_task_print(&line, true) > 0)
 		return EXIT_OUTPUT;
-	return n == 0 && confirms
+	return n == 0 && o->confirm
 		       ? value_task_fail("cannot confirm", "no value matches")
 		       : EXIT_DONE;
 }
 
-int import_deletions(struct value_client *c, const struct options *o,
-		     struct buf *stamps)
+/* --- both --- */
+
+int import_batch(struct value_client *c, const struct options *o,
+		 struct buf *stamps)
 {
 	struct buf records = { 0 }, sorted = { 0 };
-	int status = read_matching(c, o, &records);
+	int status = o->matching ? read_matching(c, o, &records)
+				 : read_import(o, &records);
 	size_t n = values_sort(bytes_of(&records), true, &sorted);
 	const struct record *v = (const void *)sorted.data;
 
 	if (records.failed || sorted.failed)
 		status = value_task_fail("not written", strerror(ENOMEM));
 	if (status == EXIT_DONE)
-		status = prepare_and_import(c, o, v, n, stamps);
-	if (status == EXIT_DONE) {
+		status = applied_prepare(o, n);
+	if (status == EXIT_DONE)
+		status = import_records(c, v, n, stamps);
+	if (status == EXIT_DONE)
+		hint_not_owned(v, n);
+	if (status == EXIT_DONE && o->matching) {
 		hint_deleted_deployments(v, n);
-		status = print_deleted(o, n, stamps != NULL);
+		status = print_deleted(o, n);
 	}
 	buf_free(&sorted);
 	buf_free(&records);

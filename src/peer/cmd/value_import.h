@@ -11,11 +11,8 @@
 /* Writes records with distinct keys, in as many requests as they need. */
 int import_records(struct value_client *c, const struct record *v, size_t n,
 		   struct buf *stamps);
-/* Writes the JSON lines of stdin. */
-int import_lines(struct value_client *c, const struct options *o,
+/* Writes the JSON lines of stdin, or the deletions of --matching. */
+int import_batch(struct value_client *c, const struct options *o,
 		 struct buf *stamps);
-/* Deletes the values that match o->topics, and prints their number. */
-int import_deletions(struct value_client *c, const struct options *o,
-		     struct buf *stamps);
 
 #endif

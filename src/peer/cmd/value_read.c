@@ -43,8 +43,7 @@ static struct value_result use_default(const struct options *o,
 		       : (struct value_result){ VALUE_OK };
 }
 
-/* Prints the record, if any, or the default of a missing key. Frees `record`.
- */
+/* Prints and frees the record, if any, or the default of a missing key. */
 static int conclude_get(const struct options *o, struct value_result r,
 			struct buf *record)
 {

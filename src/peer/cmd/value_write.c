@@ -97,7 +97,7 @@ static int put_value(struct value_client *c, struct options *o)
 static int put_lines(struct value_client *c, struct options *o)
 {
 	struct buf stamps = { 0 };
-	int status = import_lines(c, o, o->confirm ? &stamps : NULL);
+	int status = import_batch(c, o, o->confirm ? &stamps : NULL);
 
 	if (status == EXIT_DONE)
 		file_mark_folders(c, &stamps);
@@ -176,7 +176,7 @@ static int delete_value(struct value_client *c, struct options *o)
 static int delete_matching(struct value_client *c, struct options *o)
 {
 	struct buf stamps = { 0 };
-	int status = import_deletions(c, o, o->confirm ? &stamps : NULL);
+	int status = import_batch(c, o, o->confirm ? &stamps : NULL);
 
 	return await_members(c, o, &stamps, status);
 }
