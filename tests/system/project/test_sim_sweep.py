@@ -12,6 +12,7 @@ SILENT = "sim: R10 is broken at 1 s: 9 messages are missing without a word"
     ("--from 249", SILENT, 1, 0, "fails as expected"),
     ("--from 303", SILENT, 1, 0, "more than max_runs runs"),
     ("--from 24", SILENT, 1, 1, "FAILED (1)"),
+    ("--from 49", SILENT, 1, 1, "FAILED (1)"),
     ("--values --from 249", SILENT, 1, 1, "FAILED (1)"),
     ("--from 249", "sim: I3 is broken", 1, 1, "FAILED (1)"),
     ("--from 249", SILENT, 134, 1, "FAILED (134)"),

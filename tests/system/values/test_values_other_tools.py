@@ -38,6 +38,7 @@ def test_a_dash_or_a_file_name_is_stored_with_a_warning(net):
         assert advice in said if advice else "as typed" not in said, operands
         key = "@k" if "@k" in operands else "k"
         assert host.lookup([key]) == {key: value}
+    assert b"--file PATH" in host.succeeds("put", "file~k", "@a.yml").stderr
 
 
 @pytest.mark.sanitize
