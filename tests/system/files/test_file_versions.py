@@ -22,18 +22,18 @@ from value_host import ValueHost, pair, record, single, values_frame
 MB, DAY = 1_000_000, 86400
 
 
-def write(source, key, ref, version):
-    """Also ends the exchange of values, for which a download would spend its whole --wait."""
+def write(source, key, ref, version, **fields):
     source.link.send_bytes(values_frame(record(
         b"$file:" + digest(key.encode(), 16).hex().encode(), f" {key}{ref}".encode(), version),
-        round=1))
+        **fields))
 
 
 def replace_without_content(net, host, old, version=1 << 50):
     """Announces a new version of the file, which nobody has. Returns it and its source."""
     new, source = File(), Source(net, host)
     new.key = old.key
-    write(source, old.key, f" {new.ref}", version)
+    # Ends the exchange of values too, for which a download would spend its whole --wait.
+    write(source, old.key, f" {new.ref}", version, round=1)
     wait_until(new.path(host, ".part").exists)
     return new, source
 
