@@ -2,8 +2,8 @@
 
 It is behind NAT, and the network has three servers. The references are an rsync daemon without
 encryption, and a NATS leaf node that mirrors a stream over TLS. Each time includes starting and
-connecting the distant program, except for the import, the backlog and our folder, which is timed from
-its upload until it is installed. Every job has a new network.
+connecting the distant program, except for the import, the backlog and our folder, which is timed
+from its upload until it is installed. Every job has a new network.
 """
 
 import json

@@ -26,3 +26,19 @@ def test_a_released_daemon_passes_a_folder_on_without_a_receipt(net, released):
     third = ValueHost(net, name="third").up()
     assert third.succeeds("download", "m", "-").stdout == index
     assert {path.read_bytes() for path in contents(third)} == {index, *parts}
+
+
+@pytest.mark.slow
+@only("0.12.0", "0.12.0")
+def test_parts_with_which_a_release_has_filled_the_quota_make_way(net, released):
+    net.start_seeds(1)
+    program = str(released / "bin" / "peer")
+    writer = ValueHost(net, name="writer", peer__name="writer").up(program=program)
+    parts = [bytes([i]) * 10_000 for i in range(8)]
+    assert publish(writer, "m", parts)[0] == 0
+    board = ValueHost(net, peer__name="board", store__files_quota="58000").up(program=program)
+    wait_until(lambda: len(contents(board)) == 6, 30, "the quota is full")
+    board.down()
+    board.up().wait_status(neighbors=1)
+    assert put(writer, "tool", bytes(25_000), "--confirm") == (0, ["board ok", "writer ok"])
+    assert len(contents(board)) == 5

@@ -168,9 +168,11 @@ static void report(struct content *c, struct versions *v)
 
 	if (v->is_part || v->refusal == EAGAIN)
 		return;
-	if (v->refusal != 0 && !v->reported)
+	if (v->refusal != 0 && !v->reported) {
 		log_warn(c->me->log, "files", "cannot store the folder %.*s: %s",
 			 (int)key.n, key.at, content_error_text(v->refusal));
+		catalog_announce(c); /* a hook may wait for the index */
+	}
 	v->reported = v->refusal != 0;
 }
 

@@ -8,7 +8,7 @@ from folder_index import index_of, part_name
 from net import wait_until
 from test_file_batches import file_of
 from test_file_transfer import File, Source, send, stored
-from value_host import pair, single, values_frame
+from value_host import ValueHost, pair, single, values_frame
 
 PART = 10_000
 REFUSAL = "cannot store the folder file~m: no room within [store] files_quota"
@@ -82,6 +82,23 @@ def test_only_a_small_index_is_fetched_until_the_folder_fits(net, padding):
     reaches(host, folder.index, "whole")
     log = host.process.log_text()
     assert log.count(REFUSAL) == log.count("no room") == 1
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_a_full_disk_counts_like_a_full_quota(net):
+    net.start_seeds(1)
+    host, other = ValueHost(net), File(5_000_000)
+    host.up_on_tmpfs(12)
+    parts = [file_of(f"file~{part_name('m', i)}", os.urandom(1_000_000)) for i in range(12)]
+    index = file_of("file~m", index_of([part.data for part in parts]))
+    holder = Holder(net, host).offer(*parts[:8])
+    host.wait_status(files_bytes=8_000_000, files_missing=0)
+    holder.offer(*parts[8:], index)
+    reaches(host, index, "no-room")
+    holder.offer(other)
+    reaches(host, other, "whole")
+    assert index.state(host) == "no-room" and holder.sent == 13_000_000 + len(index.data)
 
 
 def test_a_part_that_a_user_asks_for_is_fetched(net):
