@@ -31,10 +31,13 @@ class Holder(Source):
 
     def __init__(self, net, host, *files):
         self.probed, self.waiting, self.folder = [], None, {}
+        self.served = set()
         super().__init__(net, host, *files)
         self.link.send_bytes(values_frame(round=1))  # or a download would wait for its values
 
     def answer(self, link, got):
+        if got.type == "Get Part":
+            self.served.add(link.file)
         if not got.fields.get("probe"):
             super().answer(link, got)
         elif self.waiting is not None:
@@ -77,7 +80,7 @@ def test_only_a_small_index_is_fetched_until_the_folder_fits(net, padding):
     reaches(host, folder.index, "no-room")
     holder.offer(other)
     other.arrives(host)
-    assert holder.sent == other.size + (0 if padding else len(folder.index.data))
+    assert holder.served == ({other} if padding else {other, folder.index})
     host.reload(store__files_quota="1M")
     reaches(host, folder.index, "whole")
     log = host.process.log_text()
@@ -94,11 +97,12 @@ def test_a_full_disk_counts_like_a_full_quota(net):
     index = file_of("file~m", index_of([part.data for part in parts]))
     holder = Holder(net, host).offer(*parts[:8])
     host.wait_status(files_bytes=8_000_000, files_missing=0)
+    holder.served.clear()
     holder.offer(*parts[8:], index)
     reaches(host, index, "no-room")
     holder.offer(other)
     reaches(host, other, "whole")
-    assert index.state(host) == "no-room" and holder.sent == 13_000_000 + len(index.data)
+    assert index.state(host) == "no-room" and holder.served == {index, other}
 
 
 def test_a_part_that_a_user_asks_for_is_fetched(net):
@@ -134,7 +138,7 @@ def test_a_file_takes_the_room_that_it_needs_and_nothing_is_fetched_again(net, k
     holder.announce(other, deleted=True)
     host.wait_status(files_bytes=3 * PART + len(folder.index.data))
     assert put(host, "local", bytes(55_000))[0] == 0
-    assert holder.sent == len(other.data) and not folder.held(host)
+    assert holder.served == {other} and not folder.held(host)
     host.reload(store__files_quota="1M")
     reaches(host, folder.index, "whole")
     assert "dropped 20000 bytes" in host.process.log_text()
