@@ -26,6 +26,12 @@ void __wrap_meter_advance(struct meter_pass *p, uint64_t bytes)
 	}
 }
 
+void __wrap_meter_erase(void);
+void __wrap_meter_erase(void)
+{
+	assert_int_equal(write(STDERR_FILENO, "\r", 1), 1);
+}
+
 static void resize(const char *path, off_t size)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -49,6 +55,7 @@ static struct digest scan(void (*editor)(void))
 	memset(said, 0, sizeof said);
 	assert_true(pread(log, said, sizeof said - 1, 0) >= 0);
 	assert_int_equal(close(log) | close(saved), 0);
+	assert_true(r.status != VALUE_OK || source.ref.size > 0);
 	mirror_source_free(&source);
 	return r.status == VALUE_OK ? source.ref.id : (struct digest){ 0 };
 }
@@ -87,6 +94,7 @@ static void check(void (*editor)(void), struct expected e)
 	assert_int_equal(film_reads, 2 + e.rereads);
 	assert_int_equal(times_said(".git"), 1);
 	assert_int_equal(times_said("keeps changing"), e.warnings);
+	assert_int_equal(times_said("\rpeer: warning"), times_said("warning"));
 	if (e.undo != NULL)
 		e.undo();
 	assert_true(
