@@ -23,6 +23,7 @@
 #define AWAITED_SHARE 8     /* a pause grows to this part of the wait so far */
 #define STALE_SHARE 32      /* and so does STALE_MS */
 #define STALE_MAX_MS 120000
+#define LASTING_MS 1000
 
 void search_add(struct search *s, struct candidate source)
 {
@@ -228,6 +229,12 @@ bool search_wants_change(struct search *s, int64_t drawing_ms)
 
 	s->changes += due;
 	return due;
+}
+
+bool search_is_lasting(const struct search *s, int64_t drawing_ms, bool fast)
+{
+	return drawing_ms >=
+	       LASTING_MS + (fast ? GROWTH_ROUND_TRIPS * s->rtt_ms : 0);
 }
 
 int64_t search_due_ms(const struct search *s, bool awaited, int64_t budget_ms)

@@ -92,6 +92,9 @@ void search_timed_out(struct search *s, unsigned failures, int64_t now_ms);
 /* Tells whether the only source on a slow uplink has had its turn: the source
  * may be what is slow. */
 bool search_wants_change(struct search *s, int64_t drawing_ms);
+/* Tells whether a download has lasted long enough to interrupt others. On a
+ * long, fast line, even a small file takes seconds while its window grows. */
+bool search_is_lasting(const struct search *s, int64_t drawing_ms, bool fast);
 /* Returns when a search has its next step. */
 int64_t search_due_ms(const struct search *s, bool awaited, int64_t budget_ms);
 /* Orders searches that have failed before. */

@@ -73,6 +73,16 @@ TEST(a_distant_source_has_time_to_gain_speed)
 	assert_true(search_wants_change(&s, 11000));
 }
 
+TEST(a_download_in_slow_start_interrupts_no_other_on_a_fast_uplink)
+{
+	struct search s = { .rtt_ms = 150 };
+
+	assert_false(search_is_lasting(&s, 2499, true));
+	assert_true(search_is_lasting(&s, 2500, true));
+	assert_false(search_is_lasting(&s, 999, false));
+	assert_true(search_is_lasting(&s, 1000, false));
+}
+
 TEST(pauses_double_up_to_ten_minutes)
 {
 	struct search s = { 0 };
