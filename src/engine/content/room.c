@@ -5,6 +5,7 @@
 
 #include "core/file_verdict.h"
 #include "io/os/clock.h"
+#include "engine/member/hub/hub.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -176,6 +177,21 @@ static void report(struct content *c, struct versions *v)
 	v->reported = v->refusal != 0;
 }
 
+/* The labels of earlier releases do not tell what was uploaded here. */
+static void pin_uploads(struct content *c)
+{
+	struct addr self = hub_self(c->me->hub).addr;
+	struct addr_text address = addr_text(&self);
+	const char *name = c->config->peer.about.name;
+	const char *writer = *name != '\0' ? name : address.s;
+	uint64_t own =
+		hash128_of(&c->secret, writer, strnlen(writer, WRITER_MAX)).low;
+
+	for (struct blob *b = c->blobs; b != NULL; b = b->next)
+		if (b->on_disk && b->writer == (uint32_t)own)
+			label_pin(b);
+}
+
 /* Each folder may count on the surplus of the others. The earlier verdicts
  * stand meanwhile, so two folders never take room from each other in turn. */
 static void judge_all(struct content *c, struct versions **keys,
@@ -222,6 +238,7 @@ void room_review(struct content *c)
 	}
 	if (!c->room.refuses && catalog_check_room(c, lacking, loose) == 0)
 		return;
+	pin_uploads(c);
 	keys = calloc(slot_count(c) + 1, sizeof(void *));
 	if (keys != NULL)
 		judge_all(c, keys, loose);

@@ -27,6 +27,7 @@ struct surplus_round {
 	struct addr machines[CANDIDATES_MAX];
 	unsigned denials[CANDIDATES_MAX];
 	size_t machine_count, count;
+	size_t at, asked; /* the current part, and the last one with a question */
 	struct surplus_part parts[ROUND_MAX];
 };
 
@@ -50,6 +51,7 @@ static bool has_copy(struct surplus_round *r, size_t machine,
 	has = e == ERR_OK && reply.file.state == FILE_WHOLE &&
 	      (!folder || reply.file.folder_held > ref->size);
 	message_clear(&reply);
+	r->asked = r->at;
 	if (!has)
 		r->denials[machine] += e == ERR_OK ? 1 : DENIALS_MAX;
 	return has;
@@ -87,8 +89,8 @@ static void drop_copied(struct surplus_round *r)
 	struct digest asked = { 0 };
 	bool covered = false;
 
-	for (size_t i = 0; i < r->count && r->dropped < r->wanted; i++) {
-		const struct surplus_part *p = &r->parts[i];
+	for (; r->at < r->count && r->dropped < r->wanted; r->at++) {
+		const struct surplus_part *p = &r->parts[r->at];
 
 		if (!digest_equal(p->index.id, asked))
 			covered = p->index.size > 0 &&
@@ -109,6 +111,8 @@ static void end_round(struct content *c, struct surplus_round *r)
 		if (b == NULL)
 			continue;
 		b->offered = false;
+		if (i > r->asked)
+			continue;
 		DL_DELETE(c->blobs, b); /* the next round begins with others */
 		DL_APPEND(c->blobs, b);
 	}

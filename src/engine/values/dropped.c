@@ -12,6 +12,17 @@
 #define DOUBTS_FILE "values.unknown"
 #define RETRY_MS 10000
 
+static bool is_own_write(const struct config *c, const struct record *r)
+{
+	const char *name = c->peer.about.name;
+
+	if (*name == '\0')
+		return addr_parse(r->writer.at, r->writer.n,
+				  &(struct addr){ 0 });
+	return r->writer.n == strnlen(name, WRITER_MAX) &&
+	       memcmp(r->writer.at, name, r->writer.n) == 0;
+}
+
 bool dropped_take_row(struct values *v, struct value_table *t,
 		      const struct record *r)
 {
@@ -27,7 +38,7 @@ bool dropped_take_row(struct values *v, struct value_table *t,
 		return true;
 	doubts_add(&t->doubts, r->key);
 	d->keys++;
-	if (record_is_by(r, v->me->config->peer.about.name)) {
+	if (is_own_write(v->me->config, r)) {
 		value_format(&d->own, r, true);
 		d->own_keys++;
 	}

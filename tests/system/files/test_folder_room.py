@@ -33,7 +33,8 @@ class Holder(Source):
         self.probed, self.waiting, self.folder = [], None, {}
         self.served = set()
         super().__init__(net, host, *files)
-        self.link.send_bytes(values_frame(round=1))  # or a download would wait for its values
+        if host:
+            self.link.send_bytes(values_frame(round=1))  # or a download would wait for values
 
     def answer(self, link, got):
         if got.type == "Get Part":
@@ -63,6 +64,7 @@ def small(net, **settings):
 def filled(net, writer="fake", **settings):
     """Returns a machine with five of eight parts, and labels as earlier releases wrote them."""
     host, folder = small(net, **settings), Folder(8)
+    writer = writer or host.listen
     host.down()
     for file in *folder.parts[:5], folder.index:
         file.plant(host)
@@ -172,6 +174,38 @@ def test_the_last_copy_stays_until_another_machine_has_it(net):
     wait_until(lambda: host.run("download", other.key[5:], "-").stdout == other.data)
 
 
+def test_an_unnamed_writer_that_is_no_neighbor_confirms_the_copy(net):
+    writer, other = Holder(net, None), File(25_000)
+    host, folder, holder = filled(net, writer.fake.address)
+    writer.files, holder.files = holder.files, {}
+    holder.offer(other)
+    other.arrives(host)
+    assert len(folder.held(host)) == 3
+
+
+@pytest.mark.slow
+def test_many_last_copies_do_not_hide_a_part_that_can_go(net):
+    host, other = small(net), File(25_000)
+    parts = [file_of(f"file~{part_name('m', i)}", os.urandom(size))
+             for i, size in enumerate([100] * 20 + [40_000, 50_000])]
+    holder = Holder(net, host).offer(*parts[:21])
+    host.wait_status(files_bytes=42_000, files_missing=0)
+    holder.files = {parts[20].ref: parts[20]}
+    holder.offer(parts[21], other)
+    other.arrives(host, 30)
+    assert all(part.path(host).exists() for part in parts[:20])
+
+
+@pytest.mark.sanitize
+def test_a_stop_does_not_wait_for_an_answer_and_drops_nothing(net):
+    host, folder, holder = filled(net)
+    holder.waiting = []
+    holder.offer(File(25_000))
+    wait_until(lambda: holder.waiting)
+    host.down()
+    assert folder.held(host) == folder.parts[:5]
+
+
 @pytest.mark.sanitize
 def test_a_part_is_no_copy_while_it_is_offered_and_a_download_saves_it(net):
     host, folder, holder = filled(net)
@@ -200,7 +234,7 @@ def test_downloads_uploads_and_shared_content_stay_after_a_restart(net):
     assert folder.held(host) == folder.parts[:3]
 
 
-@pytest.mark.parametrize("how", [{"store__keep_files": "none"},
+@pytest.mark.parametrize("how", [{"store__keep_files": "none"}, {"writer": None},
                                  {"writer": "me", "peer__name": "me"}], ids=str)
 def test_downloads_and_uploads_of_an_earlier_release_stay(net, how):
     host, folder, _ = filled(net, **how)
