@@ -37,6 +37,7 @@ class Holder(Source):
             self.link.send_bytes(values_frame(round=1))  # or a download would wait for values
 
     def answer(self, link, got):
+        """A machine that is about to drop its own copy also answers `fetching`."""
         if got.type == "Get Part":
             self.served.add(link.file)
         if not got.fields.get("probe"):
@@ -45,7 +46,7 @@ class Holder(Source):
             self.waiting.append(link)
         else:
             self.probed.append(got["file"])
-            send(link, "File", state="whole" if got["file"] in self.files else "no-room",
+            send(link, "File", state="whole" if got["file"] in self.files else "fetching",
                  **self.folder)
 
     def offer(self, *files):
@@ -217,6 +218,7 @@ def test_a_part_is_no_copy_while_it_is_offered_and_a_download_saves_it(net):
     send(holder.waiting[0], "File", state="whole", folders=True, folder_held=9 * PART)
     reaches(host, other, "no-room")
     wait_until(lambda: folder.held(host) == folder.parts[1:2])
+    assert not holder.served
 
 
 def test_downloads_uploads_and_shared_content_stay_after_a_restart(net):
@@ -266,4 +268,5 @@ def test_a_daemon_vouches_for_the_parts_of_its_folder(net):
     for file in folder.files[5:]:
         writer.run("upload", "-", file.key[5:], "--wait=1", input=file.data)
     assert put(writer, "other", bytes(50_000), "--confirm")[0] == 0
+    assert "\npinned 1\n" in folder.parts[0].path(writer, ".key").read_text()
     assert not folder.held(host)
