@@ -5,7 +5,9 @@
 
 TEST(misses_and_changes_of_source_count_until_no_file_is_missing)
 {
-	struct content c = { .missing = 1, .lan_misses = 5, .batch_changes = 3 };
+	struct content c = { .missing = 1,
+			     .lan_misses = 5,
+			     .batch_changes = 3 };
 
 	file_batch_review(&c, 0);
 	assert_int_equal(c.lan_misses, 5);
