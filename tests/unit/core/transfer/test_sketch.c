@@ -248,3 +248,15 @@ TEST(only_a_fast_connection_gives_up_sketches_that_fill_nothing)
 	assert_true(yield_wants_sketch(&y) && y.factor == 3);
 	assert_int_equal(yield_sketch_budget(&y, 8192), BLOCK_BYTES);
 }
+
+TEST(a_fast_connection_still_looks_for_the_end_of_new_content)
+{
+	struct yield y = { .wire_bytes = 1000000, .misses = 32 };
+	unsigned sketches = 0;
+
+	for (int i = 0; i < 64; i++) {
+		yield_note(&y, &(struct msg_part){ .length = PIECE_BYTES }, 0);
+		sketches += yield_wants_sketch(&y);
+	}
+	assert_int_equal(sketches, 4);
+}
