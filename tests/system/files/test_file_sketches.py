@@ -5,6 +5,7 @@ import ctypes
 import functools
 import os
 import random
+import resource
 import time
 from pathlib import Path
 
@@ -120,6 +121,44 @@ def test_only_the_chunks_around_a_change_travel(net, key):
     assert source.sketches[0]["budget"] == 2048
     host.wait_status(files_received_bytes=new.size + len(new.list))
     wait_until(lambda: not open_content(host), what="the base is closed")
+
+
+def test_a_source_that_is_still_fetching_offers_sketches_only_once(net):
+    class Fetching(Sketcher):
+        def answer(self, link, got):
+            if got.type == "Get File" and not self.sketches:
+                send(link, "File", state="fetching", pieces=base64_of(b"\x01"), sketches=True)
+                link.file = self.files[got["file"]]
+            elif got.type == "Get File" and "base" not in got.fields:
+                Source.answer(self, link, got)
+            else:
+                super().answer(link, got)
+
+    host = single(net)
+    version(OLD).put(host)
+    source = Fetching(net, host)
+    source.offer(version(NEW)).arrives(host)
+    assert source.sent < CHANGE
+
+
+def test_a_source_that_offers_no_sketches_is_asked_for_none(net):
+    host, new = single(net), version(NEW)
+    version(OLD).put(host)
+    write(Source(net, host, new), new.key, f" {new.ref}", 1 << 50)
+    new.arrives(host)
+    assert "wrong data" not in host.process.synced_log()
+
+
+def test_a_failed_copy_is_blamed_on_the_disk(net):
+    host, source = holder(net)
+    source.most = 0
+    new = source.offer(version(NEW[:4 * PIECE]))
+    wait_until(lambda: source.silent)
+    resource.prlimit(host.process.pid, resource.RLIMIT_FSIZE, (new.size - PIECE // 2,) * 2)
+    source.most = float("inf")
+    source.silent.reset()
+    wait_until(lambda: "cannot store" in host.process.synced_log())
+    assert "wrong data" not in host.process.synced_log() and not new.path(host).exists()
 
 
 def test_a_small_file_travels_whole(net):
