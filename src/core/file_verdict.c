@@ -2,8 +2,6 @@
 
 #include <errno.h>
 
-#define DELETIONS_MS 30000
-
 enum value_status file_judge(int error)
 {
 	switch (error) {
@@ -25,13 +23,6 @@ enum value_status file_judge(int error)
 enum value_status file_judge_write(enum value_status status, bool reconnected)
 {
 	return status == VALUE_REFUSED && reconnected ? VALUE_FAILED : status;
-}
-
-int file_judge_folder(int error, int error_later, int64_t quiet_ms)
-{
-	if (error != 0 && error_later == 0 && quiet_ms < DELETIONS_MS)
-		return EAGAIN;
-	return error;
 }
 
 bool file_keeps_waiting(const struct msg_value_reply *m, int64_t now_ms,

@@ -11,11 +11,6 @@ enum value_status file_judge(int error);
  * drops the content with the connection and then refuses the reference, but
  * the put may succeed if it is repeated. */
 enum value_status file_judge_write(enum value_status status, bool reconnected);
-/* Returns 0 if a folder may take room, EAGAIN if it waits, or the errno of its
- * refusal. `error` is that of the check for room, and `error_later` that of a
- * check without the parts of its other version. The deletions of those follow
- * the folder's other records, of which the last came quiet_ms ago. */
-int file_judge_folder(int error, int error_later, int64_t quiet_ms);
 /* Moves the deadline if the reply reports progress, and returns whether the
  * client reads on. A reply with `more` has the status that applies once the
  * deadline has passed; with VALUE_OK, the daemon ends the wait itself. */

@@ -39,7 +39,7 @@ static int reserve(struct content_put *p, uint64_t size)
 	catalog_lock(c);
 	do {
 		room_review(c);
-		error = catalog_reserve(c, more);
+		error = catalog_reserve(c, more, true);
 	} while (error == EAGAIN &&
 		 cond_wait_until(&c->news, &c->mu, deadline_ms));
 	mutex_unlock(&c->mu);

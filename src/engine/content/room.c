@@ -1,17 +1,11 @@
-/* Decides which folders fit. Some parts of a folder are useless without the
- * rest, so a folder that cannot fit fetches none, and those that it has become
- * *surplus*: they make way for other files (surplus.c). */
+/* Decides which folders fit. The parts of one that cannot fit use only idle
+ * room, and are *surplus*: they make way for other files (surplus.c). */
 #include "engine/content/content_impl.h"
 
-#include "core/file_verdict.h"
 #include "io/os/clock.h"
 #include "engine/member/hub/hub.h"
 
-#include <errno.h>
 #include <stdlib.h>
-#include <sys/param.h>
-
-#define INDEX_SHARE 10 /* a small index takes at most a tenth of the room */
 
 /* The keys of one folder. Its parts are *listed* if the index on this machine
  * names them. The others belong to the next version, or to the last one. */
@@ -19,9 +13,7 @@ struct folder_keys {
 	struct versions **keys;
 	size_t count;
 	struct blob *index; /* or NULL */
-	int64_t changed_ms;
 	struct space lacking, lacking_listed;
-	struct space held, held_unlisted;
 };
 
 static struct space lacking_of(const struct blob *b)
@@ -70,7 +62,6 @@ static struct folder_keys first_folder(const struct content *c,
 		set_refusal(c, v, 0, loose);
 		v->current->counted = false;
 		v->current->index = NULL;
-		f.changed_ms = MAX(f.changed_ms, v->changed_ms);
 		if (!v->is_part)
 			f.index = v->current;
 	}
@@ -87,58 +78,33 @@ static void count(struct folder_keys *f, struct blob *b)
 	b->counted = true;
 	b->automatic = b->kept || (wanted && f->index->kept);
 	f->lacking = space_plus(f->lacking, lacking_of(b));
-	if (b == f->index)
-		return;
-	f->held = space_plus(f->held, blob_space(b));
 	if (b->index != NULL)
 		f->lacking_listed = space_plus(f->lacking_listed, lacking_of(b));
-	else
-		f->held_unlisted = space_plus(f->held_unlisted, blob_space(b));
 }
 
-/* `replaced` is the room of the parts whose deletions may be on their way. */
-static int judge(const struct content *c, const struct folder_keys *f,
-		 struct space need, struct space loose, struct space replaced)
+static int judge(const struct content *c, struct space need, struct space loose)
 {
-	if (need.quota == 0)
-		return 0;
-	return file_judge_folder(
-		catalog_check_room(c, need, loose),
-		catalog_check_room(c, need, space_plus(loose, replaced)),
-		clock_ms() - f->changed_ms);
-}
-
-/* A small index is fetched in any case: it tells which parts are needed. */
-static bool is_small(const struct content *c, const struct blob *index,
-		     struct space loose)
-{
-	return catalog_check_room(c, space_of(INDEX_SHARE * index->ref.size),
-				  loose) == 0;
+	return need.quota > 0 ? catalog_check_room(c, need, loose) : 0;
 }
 
 static void judge_folder(struct content *c, struct folder_keys *f,
 			 struct space *loose)
 {
-	int all, listed, index;
+	int all, listed;
 
 	mark_listed(c, f->index);
 	for (size_t i = 0; i < f->count; i++)
 		count(f, f->keys[i]->current);
-	index = all = judge(c, f, f->lacking, *loose, f->held);
-	listed = judge(c, f, f->lacking_listed, *loose, f->held_unlisted);
+	all = judge(c, f->lacking, *loose);
+	listed = judge(c, f->lacking_listed, *loose);
 	if (all == 0)
 		c->room.admitted += f->lacking.quota;
 	else if (listed == 0)
 		c->room.admitted += f->lacking_listed.quota;
-	if (f->index != NULL && !blob_lacks_room(f->index))
-		index = listed;
-	else if (f->index != NULL && is_small(c, f->index, *loose))
-		index = 0;
 	for (size_t i = 0; i < f->count; i++) {
 		struct versions *v = f->keys[i];
-		int part = v->current->index != NULL ? listed : all;
 
-		set_refusal(c, v, v->is_part ? part : index, loose);
+		set_refusal(c, v, v->current->index != NULL ? listed : all, loose);
 	}
 }
 
@@ -160,21 +126,6 @@ static int by_folder(const void *a, const void *b)
 	const struct versions *const *x = a, *const *y = b;
 
 	return ((*x)->folder > (*y)->folder) - ((*x)->folder < (*y)->folder);
-}
-
-/* Logs the refusal of a folder once, instead of that of each part. */
-static void report(struct content *c, struct versions *v)
-{
-	struct plain_text key = label_key(v->current);
-
-	if (v->is_part || v->refusal == EAGAIN)
-		return;
-	if (v->refusal != 0 && !v->reported) {
-		log_warn(c->me->log, "files", "cannot store the folder %.*s: %s",
-			 (int)key.n, key.at, content_error_text(v->refusal));
-		catalog_announce(c); /* a hook may wait for the index */
-	}
-	v->reported = v->refusal != 0;
 }
 
 /* The labels of earlier releases do not tell what was uploaded here. */
@@ -212,10 +163,8 @@ static void judge_all(struct content *c, struct versions **keys,
 	judge_folders(c, keys, n, &loose);
 	judge_folders(c, keys, n, &loose); /* with the surplus of later ones */
 	c->room.refuses = false;
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n; i++)
 		c->room.refuses |= keys[i]->refusal != 0;
-		report(c, keys[i]);
-	}
 }
 
 void room_review(struct content *c)

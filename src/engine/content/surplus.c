@@ -79,6 +79,8 @@ static void drop(struct surplus_round *r, const struct file_ref *ref)
 		r->dropped += b->charged;
 		b->whole = b->suspect = false;
 		b->restart = b->discard = true;
+		for (struct blob *o = c->blobs; o != NULL; o = o->next)
+			o->yielded |= o->refusal != 0;
 	}
 	mutex_unlock(&c->mu);
 }

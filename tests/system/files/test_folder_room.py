@@ -11,7 +11,6 @@ from test_file_transfer import File, Source, send, stored
 from value_host import ValueHost, pair, single, values_frame
 
 PART = 10_000
-REFUSAL = "cannot store the folder file~m: no room within [store] files_quota"
 
 
 class Folder:
@@ -31,13 +30,12 @@ class Holder(Source):
 
     def __init__(self, net, host, *files):
         self.probed, self.waiting, self.folder = [], None, {}
-        self.served = set()
+        self.served, self.denial = set(), "no-room"
         super().__init__(net, host, *files)
         if host:
             self.link.send_bytes(values_frame(round=1))  # or a download would wait for values
 
     def answer(self, link, got):
-        """A machine that is about to drop its own copy also answers `fetching`."""
         if got.type == "Get Part":
             self.served.add(link.file)
         if not got.fields.get("probe"):
@@ -46,7 +44,7 @@ class Holder(Source):
             self.waiting.append(link)
         else:
             self.probed.append(got["file"])
-            send(link, "File", state="whole" if got["file"] in self.files else "fetching",
+            send(link, "File", state="whole" if got["file"] in self.files else self.denial,
                  **self.folder)
 
     def offer(self, *files):
@@ -76,18 +74,28 @@ def filled(net, writer="fake", **settings):
 
 
 @pytest.mark.sanitize
-@pytest.mark.parametrize("padding", [0, 30_000])
-def test_only_a_small_index_is_fetched_until_the_folder_fits(net, padding):
-    host, folder, other = small(net), Folder(8, padding=padding), File(50_000)
+@pytest.mark.parametrize("padding", [0, 15_000])
+def test_parts_use_idle_room_and_are_not_fetched_again_after_making_way(net, padding):
+    host, folder, other = small(net), Folder(8, padding=padding), File(35_000)
     holder = Holder(net, host).offer(*folder.files)
     reaches(host, folder.index, "no-room")
+    wait_until(lambda: "fetching" not in {file.state(host) for file in folder.files})
+    assert not holder.probed
+    holder.served.clear()
     holder.offer(other)
     other.arrives(host)
-    assert holder.served == ({other} if padding else {other, folder.index})
+    edited = file_of(f"file~{part_name('m', 8)}", b"a new part")
+    holder.offer(edited)
+    edited.arrives(host)
+    assert holder.served == {other, edited}
     host.reload(store__files_quota="1M")
     reaches(host, folder.index, "whole")
-    log = host.process.log_text()
-    assert log.count(REFUSAL) == log.count("no room") == 1
+
+
+def test_a_large_index_arrives_beside_an_unlisted_part_that_does_not_fit(net):
+    host, folder = small(net), Folder(2, padding=20_000)
+    Holder(net, host).offer(file_of(f"file~{part_name('m', 8)}", bytes(60_000)), *folder.files)
+    reaches(host, folder.index, "whole")
 
 
 @pytest.mark.hosts
@@ -100,31 +108,26 @@ def test_a_full_disk_counts_like_a_full_quota(net):
     index = file_of("file~m", index_of([part.data for part in parts]))
     holder = Holder(net, host).offer(*parts[:8])
     host.wait_status(files_bytes=8_000_000, files_missing=0)
-    holder.served.clear()
     holder.offer(*parts[8:], index)
     reaches(host, index, "no-room")
     holder.offer(other)
     reaches(host, other, "whole")
-    assert index.state(host) == "no-room" and holder.served == {index, other}
+    assert index.state(host) == "no-room"
 
 
 def test_a_part_that_a_user_asks_for_is_fetched(net):
-    host, folder = small(net), Folder(8)
-    Holder(net, host).offer(*folder.files)
-    reaches(host, folder.index, "no-room")
+    host, folder, _ = filled(net)
     assert host.run("download", "m", "-").returncode == 1
-    assert host.succeeds("download", part_name("m", 3), "-").stdout == folder.parts[3].data
-    assert folder.held(host) == [folder.parts[3]]
+    assert host.succeeds("download", part_name("m", 6), "-").stdout == folder.parts[6].data
 
 
 def test_content_counts_once_and_is_fetched_for_a_key_outside_the_folder(net):
-    host, large, twins = small(net), Folder(8), Folder(3, "twins")
+    (host, large, holder), twins = filled(net), Folder(3, "twins")
     copies = [file_of(f"file~{part_name('twins', 3 + i)}", twins.parts[0].data) for i in range(5)]
-    plain = file_of("file~plain", large.parts[0].data)
-    Holder(net, host).offer(*large.files, *twins.files, *copies, plain)
+    plain = file_of("file~plain", large.parts[6].data)
+    holder.offer(*twins.files, *copies, plain)
     reaches(host, twins.index, "whole")
     plain.arrives(host)
-    assert large.held(host) == large.parts[:1]
 
 
 @pytest.mark.sanitize
@@ -154,7 +157,6 @@ def test_a_folder_that_fits_takes_the_room_after_one_question(net):
     holder.offer(*other.files)
     reaches(host, other.index, "whole")
     assert holder.probed == [folder.index.ref] and len(folder.held(host)) == 1
-    assert host.process.log_text().count("no room") == 1
 
 
 def test_one_of_two_folders_arrives_if_both_do_not_fit(net):
@@ -167,6 +169,7 @@ def test_one_of_two_folders_arrives_if_both_do_not_fit(net):
 @pytest.mark.sanitize
 def test_the_last_copy_stays_until_another_machine_has_it(net):
     host, folder, holder = filled(net)
+    holder.denial = "fetching"  # as a machine answers that is about to drop its own copy
     holder.files, other = {folder.parts[2].ref: folder.parts[2]}, File(25_000)
     holder.offer(other)
     reaches(host, other, "no-room")
@@ -251,13 +254,12 @@ def test_a_whole_folder_stays_and_its_next_version_waits_for_the_deletions(net):
     holder.offer(*new.parts, other)
     reaches(host, other, "no-room")
     holder.announce(other, deleted=True)
-    assert old.index.state(host) == "whole" and new.parts[0].state(host) == "fetching"
+    assert old.index.state(host) == "whole" and not holder.probed
     host.run("upload", "-", "m", "--wait=0", input=new.index.data)
-    reaches(host, new.index, "fetching")
+    reaches(host, new.index, "no-room")
     assert not new.held(host)
     holder.announce(*old.parts, deleted=True)
     reaches(host, new.index, "whole")
-    assert REFUSAL not in host.process.log_text()
 
 
 def test_a_daemon_vouches_for_the_parts_of_its_folder(net):

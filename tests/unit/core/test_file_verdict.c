@@ -36,24 +36,6 @@ TEST(only_a_refusal_after_a_lost_connection_becomes_a_failure)
 	}
 }
 
-TEST(a_folder_waits_only_for_deletions_that_would_make_it_fit)
-{
-	static const int rows[][4] = {
-		{ 0, 0, 0, 0 },
-		{ 0, 0, 30000, 0 },
-		{ EDQUOT, 0, 29999, EAGAIN },
-		{ EDQUOT, 0, 30000, EDQUOT },
-		{ EDQUOT, EDQUOT, 0, EDQUOT },
-		{ ENOSPC, 0, 0, EAGAIN },
-		{ ENOSPC, ENOSPC, 0, ENOSPC },
-	};
-
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		assert_int_equal(
-			file_judge_folder(rows[i][0], rows[i][1], rows[i][2]),
-			rows[i][3]);
-}
-
 TEST(only_time_without_progress_counts)
 {
 	static const struct {
