@@ -183,6 +183,14 @@ def test_a_false_sketch_only_costs_bytes(net, reply, wrong):
     assert ("wrong data" in host.process.synced_log()) == wrong
 
 
+def test_a_malformed_sketch_fills_no_block(net):
+    host, source = holder(net)
+    source.reply = lambda data: (sketch_of(data)[:-8], len(data))
+    new = source.offer(version(NEW))
+    new.arrives(host)
+    assert host.status()["files_received_bytes"] == new.size + len(new.list)
+
+
 def test_a_damaged_base_costs_only_its_damage(net):
     host, source = holder(net)
     overwrite(version(OLD).path(host), 100_000, bytes(100))

@@ -1,6 +1,7 @@
 """A folder that cannot fit takes no room from other files (R29)."""
 
 import os
+import time
 
 import pytest
 from file_fleet import put
@@ -272,3 +273,47 @@ def test_a_daemon_vouches_for_the_parts_of_its_folder(net):
     assert put(writer, "other", bytes(50_000), "--confirm")[0] == 0
     assert "\npinned 1\n" in folder.parts[0].path(writer, ".key").read_text()
     assert not folder.held(host)
+
+
+@pytest.mark.sanitize
+def test_a_folder_is_deleted_while_its_parts_are_offered(net):
+    host, folder, holder = filled(net)
+    holder.waiting, other = [], File(55_000)
+    holder.offer(other)
+    wait_until(lambda: holder.waiting)
+    holder.announce(*folder.files, deleted=True)
+    other.arrives(host)
+    wait_until(lambda: all(name.startswith(other.id) for name in stored(host)))
+    assert host.process.ends() == 0
+
+
+def test_a_second_file_waits_for_the_same_question(net):
+    host, _, holder = filled(net)
+    holder.waiting, others = [], [File(20_000), File(21_000)]
+    for other in others:
+        holder.offer(other, tiny := File(10))
+        tiny.arrives(host)
+        wait_until(lambda: holder.waiting)
+    assert len(holder.waiting) == 1
+
+
+@pytest.mark.slow
+def test_a_machine_without_a_copy_is_asked_again_after_a_pause(net):
+    host, folder, holder = filled(net)
+    holder.files, other = {}, File(25_000)
+    holder.offer(other)
+    reaches(host, other, "no-room")
+    holder.files.update({file.ref: file for file in folder.files})
+    other.arrives(host, 40)
+
+
+def test_refused_parts_cost_no_processor_time(net):
+    def rests():
+        before = host.cpu_ticks()
+        time.sleep(0.5)
+        return host.cpu_ticks() == before
+
+    host, folder = small(net), Folder(300)
+    Holder(net, host).offer(*folder.files)
+    reaches(host, folder.index, "no-room")
+    wait_until(rests)
