@@ -62,11 +62,8 @@ static bool is_held(const struct sim *s, const struct waiter *w)
 static bool waits_for_trailing(struct sim *s, struct waiter *w)
 {
 	link_set links = node_trailing(node_of(s, w));
-	int64_t most_ms = s->config.gossip.publish_wait_ms * 4 / 5;
 
 	if (links == 0 || sim_now(s) >= w->deadline_ms)
-		return false;
-	if (!forwards(w) && sim_now(s) >= w->since_ms + most_ms)
 		return false;
 	if (sim_now(s) < w->look_ms && is_held(s, w))
 		return true;

@@ -88,6 +88,13 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	return good;
 }
 
+static void note_hold(struct client *c)
+{
+	mutex_lock(&c->mu);
+	c->state.held_ms = clock_ms();
+	mutex_unlock(&c->mu);
+}
+
 /* Handles the frames that were read. Returns false if the connection must be
  * closed. The caller notifies the consumer. */
 static bool hear(struct client *c)
@@ -98,6 +105,8 @@ static bool hear(struct client *c)
 	struct frame f;
 
 	while (good && (e = framed_next(&c->link.conn, &f, &why)) == ERR_OK) {
+		if (f.m.type == MSG_PRUNE)
+			note_hold(c);
 		good = (f.m.type != MSG_RECEIPT ||
 			on_receipt(c, &f.m.receipt)) &&
 		       (!receives || incoming_frame(&c->incoming, &f));

@@ -22,6 +22,7 @@ struct client_state {
 	bool awaited;    /* but a distant neighbor may still answer */
 	bool strips_ttl; /* the connected daemon is too old for TTLs */
 	bool blocked;    /* the backlog has a TTL, and so is held back */
+	int64_t held_ms; /* when the daemon last said that it awaits a neighbor */
 	/* Message counts, as in struct backlog. `unsent` counts those that no
 	 * daemon can have received. */
 	uint64_t added, confirmed, abandoned, unsent;

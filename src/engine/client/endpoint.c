@@ -209,6 +209,9 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			return ERR_OK;
 		if (confirmed > before)
 			progress_ms = clock_ms();
+		else if (!e->o.profile->wait_given)
+			progress_ms = MAX(progress_ms,
+					  client_state(e->client).held_ms);
 		before = confirmed;
 		if ((e->stopped && !w.ignores_stop) ||
 		    (w.cancel != NULL && *w.cancel))

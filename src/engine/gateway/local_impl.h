@@ -48,6 +48,7 @@ struct guest {
 	int64_t came_ms;
 	bool accepted;
 	bool waits; /* its next Message cannot be published yet */
+	int64_t served_ms; /* when it last did not wait, or was told why */
 	bool ended;
 	uint64_t data_max;
 	struct identity run;       /* of its oldest unconfirmed message */

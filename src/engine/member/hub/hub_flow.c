@@ -56,16 +56,9 @@ static int64_t hold_ms(struct hub *h, const struct link *from)
 	return until_ms;
 }
 
-/* Forwarded messages prolong the hold, and their publishers may not be waiting.
- * A publisher here must still get its turn before its client times out, which
- * by default takes publish_wait. Earlier turns would cost the neighbor more. */
 static void wait_trailing(struct hub *h, const struct link *from,
-			  int64_t since_ms, int64_t deadline_ms)
+			  int64_t deadline_ms)
 {
-	int64_t most_ms = h->me->config->gossip.publish_wait_ms * 4 / 5;
-
-	if (from == NULL)
-		deadline_ms = MIN(deadline_ms, since_ms + most_ms);
 	while (h->trailing != 0) {
 		int64_t until_ms = hold_ms(h, from), now_ms = clock_ms();
 
@@ -182,7 +175,7 @@ static void wait_room(struct hub *h, struct work *w, const struct link *from,
 	if (!room)
 		give_up_on(h, w, from != NULL);
 	if (from == NULL || w->delivered)
-		wait_trailing(h, from, since_ms, deadline_ms);
+		wait_trailing(h, from, deadline_ms);
 }
 
 void hub_wait_forwarded(struct hub *h, struct work *w)
