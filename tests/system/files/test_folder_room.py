@@ -313,7 +313,10 @@ def test_refused_parts_cost_no_processor_time(net):
         time.sleep(0.5)
         return host.cpu_ticks() == before
 
-    host, folder = small(net), Folder(300)
-    Holder(net, host).offer(*folder.files)
-    reaches(host, folder.index, "no-room")
+    host, other = small(net), File(55_000)
+    parts = [file_of(f"file~{part_name('m', i)}", os.urandom(500)) for i in range(200)]
+    holder = Holder(net, host).offer(*parts)
+    host.wait_status(files_bytes=58_000)
+    holder.offer(other)
+    other.arrives(host)
     wait_until(rests)
