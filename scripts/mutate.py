@@ -24,6 +24,7 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
@@ -34,7 +35,7 @@ FIRST_RUN_SECONDS = 600  # for each file of tests
 KILLED = 128 + signal.SIGKILL
 
 # The switch is a string in the programs' files, so it works for any user and environment. It holds
-# the name of the active fault, or the path of the file that notes which test reaches which fault.
+# the name of the active fault, or the path of the pipe that notes which test reaches which fault.
 MARK, SWITCH_BYTES = "planted fault: ", 256
 PRELUDE = f"""#ifndef PLANTED
 #include <errno.h>
@@ -309,13 +310,18 @@ def time_process_tests(tests: list[str], notes: str) -> dict[str, float]:
 
 def first_run(tests: list[str]) -> tuple[dict[str, float], str]:
     """Returns the seconds of each test that passes without a fault, and the programs' notes."""
-    with tempfile.NamedTemporaryFile(dir="/tmp") as notes:
-        os.chmod(notes.name, 0o622)  # tests start programs as other users
-        costs = time_units([t for t in tests if is_unit(t)], notes.name)
-        costs |= time_process_tests([t for t in tests if not is_unit(t)], notes.name)
-        if not costs:
-            raise Failure("no test passes without a fault")
-        return costs, notes.read().decode(errors="replace")
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder, ThreadPoolExecutor() as pool:
+        pipe = Path(folder, "notes")
+        os.mkfifo(pipe)  # tests limit the size of files
+        os.chmod(folder, 0o711)  # and start programs as other users
+        pipe.chmod(0o622)
+        notes = pool.submit(pipe.read_text, errors="replace")
+        with pipe.open("w"):  # keeps the reader from ending between two notes
+            costs = time_units([t for t in tests if is_unit(t)], str(pipe))
+            costs |= time_process_tests([t for t in tests if not is_unit(t)], str(pipe))
+    if not costs:
+        raise Failure("no test passes without a fault")
+    return costs, notes.result()
 
 
 def reaching(fault: Fault, costs: dict[str, float], notes: str) -> list[str]:

@@ -38,11 +38,13 @@ bin/sum build/unit/test_sum: $(wildcard src/*.c)
     "tests/unit/test_sum.c": """extern int total; void add(int);
 int main(void) { add(-1); add(2); return total != 2; }
 """}
-PROCESS_TESTS = """import os, subprocess
-def test_as_another_user_without_environment():
+PROCESS_TESTS = """import os, resource, subprocess
+def forbid_files():
+    resource.setrlimit(resource.RLIMIT_FSIZE, (0, 0))
+def test_as_another_user_without_environment_or_files():
     with open(os.environ["SEEDPEER_BIN"] + "/sum") as program:
         os.fchmod(program.fileno(), 0o755)
-        assert subprocess.call("/proc/self/fd/0", stdin=program, env={},
+        assert subprocess.call("/proc/self/fd/0", stdin=program, env={}, preexec_fn=forbid_files,
                                user=os.geteuid() or 65534) == 6
 def test_broken():
     assert False
