@@ -13,6 +13,7 @@
 #define ROUND_MAX 1024 /* parts */
 #define DENIALS_MAX 16 /* then a machine is asked for no further part */
 #define DOUBLINGS_MAX 6U /* of the pause after a round that drops nothing */
+#define COPIES 3 /* a release is stored, handed to the agent, and unpacked */
 
 struct surplus_part {
 	struct file_ref ref;
@@ -169,6 +170,39 @@ static void choose(struct content *c, struct surplus_round *r)
 	}
 }
 
+/* Includes the copies outside the store, which probably share its disk. */
+static uint64_t disk_shortfall(const struct content *c, uint64_t bytes)
+{
+	int64_t wanted = (int64_t)(c->promised + COPIES * bytes);
+	int64_t room = folder_room(c);
+
+	return wanted > room ? (uint64_t)(wanted - room) : 0;
+}
+
+bool surplus_makes_way(struct content *c, uint64_t bytes)
+{
+	struct space surplus = { 0 };
+
+	if (!c->room.refuses || bytes == 0 || disk_shortfall(c, bytes) == 0)
+		return false;
+	for (const struct blob *b = c->blobs; b != NULL; b = b->next)
+		if (blob_is_surplus(c, b))
+			surplus = space_plus(surplus, blob_space(b));
+	if (surplus.quota == 0 ||
+	    catalog_check_room(c, space_of(bytes), surplus) != 0)
+		return false;
+	c->room.wanted = MAX(c->room.wanted, bytes);
+	content_wake(c);
+	return true;
+}
+
+static uint64_t bytes_to_drop(const struct content *c)
+{
+	uint64_t bytes = MAX(c->room.wanted, c->room.admitted);
+
+	return MAX(catalog_shortfall(c, bytes), disk_shortfall(c, bytes));
+}
+
 void surplus_review(struct content *c)
 {
 	struct surplus_round *r;
@@ -182,7 +216,7 @@ void surplus_review(struct content *c)
 	room_review(c);
 	r->job.run = run;
 	r->content = c;
-	r->wanted = catalog_shortfall(c, MAX(c->room.wanted, c->room.admitted));
+	r->wanted = bytes_to_drop(c);
 	c->room.wanted = 0;
 	if (r->wanted == 0) { /* the last round has made the room */
 		free(r);

@@ -1,6 +1,7 @@
 """A folder that cannot fit takes no room from other files (R29)."""
 
 import os
+import shutil
 import time
 
 import pytest
@@ -101,19 +102,30 @@ def test_a_large_index_arrives_beside_an_unlisted_part_that_does_not_fit(net):
 
 @pytest.mark.hosts
 @pytest.mark.slow
-def test_a_full_disk_counts_like_a_full_quota(net):
+def test_parts_on_a_full_disk_make_way_for_a_file_and_its_copies(net):
     net.start_seeds(1)
-    host, other = ValueHost(net), File(5_000_000)
-    host.up_on_tmpfs(12)
+    host = ValueHost(net)
+    disk = host.up_on_tmpfs(12)
     parts = [file_of(f"file~{part_name('m', i)}", os.urandom(1_000_000)) for i in range(12)]
     index = file_of("file~m", index_of([part.data for part in parts]))
     holder = Holder(net, host).offer(*parts[:8])
     host.wait_status(files_bytes=8_000_000, files_missing=0)
     holder.offer(*parts[8:], index)
     reaches(host, index, "no-room")
-    holder.offer(other)
-    reaches(host, other, "whole")
+    for size in 1_500_000, 2_500_000:  # the second fits into the idle room, but its copies do not
+        other = file_of(f"file~other{size}", os.urandom(size))
+        holder.offer(other)
+        reaches(host, other, "whole")
+        assert shutil.disk_usage(disk).free > 2 * size
     assert index.state(host) == "no-room"
+
+
+@pytest.mark.slow
+def test_an_upload_that_waits_for_room_in_vain_names_the_quota(net):
+    host, _, holder = filled(net)
+    holder.waiting = []
+    done = host.run("upload", "-", "other", input=bytes(25_000))
+    assert done.returncode != 0 and b"files_quota" in done.stderr
 
 
 def test_a_part_that_a_user_asks_for_is_fetched(net):
