@@ -120,6 +120,13 @@ def test_only_the_chunks_around_a_change_travel(net, key):
     assert {got["offset"] for got in source.sketches} == set(range(0, new.size, PIECE))
     assert source.sketches[0]["budget"] == 2048
     host.wait_status(files_received_bytes=new.size + len(new.list))
+
+
+@pytest.mark.root  # a daemon with a key hides its descriptors from its own user
+def test_the_base_is_closed_after_the_transfer(net):
+    host, source = holder(net)
+    source.offer(version(NEW)).arrives(host)
+    assert source.sketches
     wait_until(lambda: not open_content(host), what="the base is closed")
 
 
