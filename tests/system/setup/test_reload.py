@@ -34,10 +34,12 @@ def reload(process, lines=1):
 
 @pytest.mark.sanitize
 def test_peers_move_to_another_seed_and_find_others_there(net):
-    net.start_seeds(2)
+    net.set_up(2)
     write(net, [0])
+    net.seed(0)
     a, b = net.peers(2)
     write(net, [1])
+    net.seed(1)
     c = net.peer(wait=True)
     wait_until(lambda: net.listed(1) == {c.address}, 10, "it is alone at the other seed")
     write(net, [1], "[log]\nlevel = debug\n")
