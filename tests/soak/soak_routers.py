@@ -1,6 +1,6 @@
 """Three servers behind 1:1 NAT, and many machines with default settings behind routers.
 
-ROUTERS=10 makes the first test smaller.
+ROUTERS=10 makes the tests of 300 machines smaller.
 """
 
 import json
@@ -21,6 +21,7 @@ from routers import all_answer, shops
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 ROUTERS, PER_ROUTER = int(os.environ.get("ROUTERS", "100")), 3
 IDLE_SECONDS = 60  # one renewal of each registration
+SETTLING_MINUTES, STEADY_MINUTES = 7, 5
 
 
 def seconds_until(condition, what):
@@ -48,9 +49,10 @@ def command_seconds(wanted, machine, *options):
 def idle_megabytes_a_day(network, tills):
     def carried():
         return sum(map(network.line_bytes, {till.number for till in tills}))
-    before = carried()
+    began, before = time.monotonic(), carried()
     time.sleep(IDLE_SECONDS)
-    return (carried() - before) / len(tills) * 86400 / IDLE_SECONDS / 1e6
+    seconds = time.monotonic() - began  # reading all counters takes time too
+    return (carried() - before) / len(tills) * 86400 / seconds / 1e6
 
 
 def resident_megabytes(process):
@@ -100,7 +102,7 @@ def measure(network, servers, tills, absent):
         command_seconds(applied, alpha, "put", "app.site", str(i), "--applied", scope)
         for i in range(3)), 8 * SLOW
     assert {till.file("app.site") for till in tills} == {"2"}
-    yield "idle machine, MB a day", idle_megabytes_a_day(network, tills), 120
+    yield "idle machine after these commands, MB a day", idle_megabytes_a_day(network, tills), 120
 
     for router in sorted({till.number for till in tills})[::3]:
         network.move(router)
@@ -134,6 +136,23 @@ def test_300_machines(net, figures, off):
             if value > limit:
                 exceeded.append(line)
         assert not exceeded
+
+
+def test_steady_traffic_of_300_idle_machines(net, figures):
+    signal.alarm(int(1500 * SLOW))  # replaces the time limit of slow tests
+    with shops(net, ROUTERS, PER_ROUTER, cloud=True) as (network, servers, tills):
+        for till in tills:
+            till.up()
+        seconds_until(lambda: all_answer(servers[0], len(servers + tills)), "all have joined")
+        minutes = [idle_megabytes_a_day(network, tills)
+                   for _ in range(SETTLING_MINUTES + STEADY_MINUTES)]
+        steady = statistics.mean(minutes[SETTLING_MINUTES:])
+        figures(f"{len(tills)} idle machines: {steady:.0f} MB a day each; "
+                f"by minute since joining: {[round(minute) for minute in minutes]}")
+        assert all_answer(servers[0], len(servers + tills))
+        for till in tills:
+            till.process.kill()  # stopped in turn, they would keep replacing their links
+        assert steady < 80
 
 
 @only("0.5.0")
