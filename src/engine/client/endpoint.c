@@ -189,6 +189,18 @@ int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms)
 	return INT64_MAX;
 }
 
+/* Returns until when a hold for a slow neighbor counts as progress. Programs
+ * rely on a result within one wait for each unconfirmed message. */
+static int64_t hold_limit_ms(struct endpoint *e, int64_t now_ms)
+{
+	struct client_state s = client_state(e->client);
+	int64_t unconfirmed = (int64_t)(s.added - s.confirmed);
+
+	if (e->o.profile->wait_given)
+		return now_ms;
+	return now_ms + (unconfirmed - 1) * e->o.profile->wait_ms;
+}
+
 /* count: of the client's messages, or on a direct route a seq. */
 static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			       uint64_t count, struct patience w)
@@ -198,6 +210,7 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 				     ? deadline_ms - progress_ms
 				     : e->o.profile->wait_ms;
 	int64_t limit_ms = progress_ms + role_grace_ms(timeout_ms);
+	int64_t hold_end_ms = hold_limit_ms(e, progress_ms), held_ms;
 	uint64_t confirmed, before = 0;
 
 	for (;;) {
@@ -209,9 +222,8 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			return ERR_OK;
 		if (confirmed > before)
 			progress_ms = clock_ms();
-		else if (!e->o.profile->wait_given)
-			progress_ms = MAX(progress_ms,
-					  client_state(e->client).held_ms);
+		held_ms = client_state(e->client).held_ms;
+		progress_ms = MAX(progress_ms, MIN(held_ms, hold_end_ms));
 		before = confirmed;
 		if ((e->stopped && !w.ignores_stop) ||
 		    (w.cancel != NULL && *w.cancel))
