@@ -1,18 +1,31 @@
 """Clients whose daemon holds them back for a trailing neighbor (docs/rules.md)."""
 
 import contextlib
+import json
 import socket
 import socketserver
+import sys
 import threading
 import time
 
 import client
 import pytest
 from local_helpers import Raw, port_of, text
-from net import PEER
+from local_host import KEY, OBEY_FILE_MODES, listens
+from net import BIN, PEER, wait_until
 from value_host import short_path
 
 DATA = "x" * 20000
+FLUSH_TWICE = """import os, seedpeer
+peer = seedpeer.Peer()
+peer.send("taken")
+peer.flush()
+peer.send("held")
+try:
+    peer.flush()
+except TimeoutError:
+    os._exit(69)
+"""
 
 
 class SlowPeer(client.FakePeer):
@@ -63,23 +76,39 @@ def test_a_hold_counts_only_against_a_given_wait(net):
 
 
 @contextlib.contextmanager
-def endless_hold(net):
-    """Replaces a daemon with a socket that accepts clients, and only reports a hold."""
-    daemon = net.peer(wait=True)
+def endless_hold(net, key):
+    """Replaces a daemon with a socket that reports a hold. It acknowledges a client's first
+    message if that is "taken", and reports nothing if it is "ignored"."""
+    daemon = net.peer(settings={"security.key_file": str(key)})
+    path = net.directory / f"bin/run/local-{port_of(daemon)}.sock"
+    wait_until(lambda: listens(path))
     with contextlib.closing(Raw(net, daemon)) as raw:
         raw.say({"type": "Follow", "seeds": net.seeds[0], "receive": False, "max_data": 100})
         greeting = client.frame(raw.hear())
     daemon.kill()
 
-    class Hold(socketserver.BaseRequestHandler):
+    class Hold(socketserver.StreamRequestHandler):
+        def first_message(self):
+            while head := self.rfile.read(client.HEAD_BYTES):
+                got = json.loads(self.rfile.read(int.from_bytes(head[4:], "big")))
+                if got["type"] == "Message":
+                    return got["data"]
+
+        def say(self, kind, **fields):
+            self.request.sendall(client.frame({"type": kind, **fields}))
+
         def handle(self):
             with contextlib.suppress(ConnectionError):
                 self.request.sendall(greeting)
+                data = self.first_message()
+                if data == "taken":
+                    for state in "numbered", "taken":
+                        self.say("Receipt", state=state, ranges=[[daemon.address, 1, 1, 1]])
                 while not ended.wait(0.5):
-                    self.request.sendall(client.frame({"type": "Prune", "runs": []}))
+                    if data != "ignored":
+                        self.say("Prune", runs=[])
 
     ended = threading.Event()
-    path = net.directory / f"bin/run/local-{port_of(daemon)}.sock"
     path.unlink()
     with short_path(path) as short, socketserver.ThreadingUnixStreamServer(short, Hold) as server:
         threading.Thread(target=server.serve_forever).start()
@@ -91,21 +120,34 @@ def endless_hold(net):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("seedpeer")  # skips slow builds, since the time limits cannot grow
 def test_a_hold_takes_at_most_one_wait_for_each_message(net):
-    def send(count):
-        lines = net.directory / f"lines{count}"
-        lines.write_bytes(b"held\n" * count)
-        with lines.open() as stdin:
-            return net.start([PEER, "--send"], "pipeline", stdin=stdin, expect=69)
+    def start(*argv, **how):
+        """Without a readable key, it cannot become a member if the greeting is late."""
+        env = {"SEEDPEER_SECURITY_KEY_FILE": str(key), "PYTHONPATH": str(BIN / "lib")}
+        return net.start([*OBEY_FILE_MODES, *argv], "client", env=env, expect=69, **how)
 
-    net.start_seeds(1)
-    with endless_hold(net):
+    def send(count, data="held"):
+        lines = net.directory / f"{data}{count}"
+        lines.write_text(f"{data}\n" * count)
+        with lines.open() as stdin:
+            return start(PEER, "--send", stdin=stdin)
+
+    key = net.directory / "key"
+    key.touch(0o600)
+    key.write_text(f"{KEY}\n")
+    net.set_up(1)
+    with endless_hold(net, key):
+        key.chmod(0)
         began = time.monotonic()
-        one, two = send(1), send(2)
+        one, two, ignored = send(1), send(2), send(2, "ignored")
+        program = start(sys.executable, "-c", FLUSH_TWICE)
         assert one.wait(30) == 69
-        assert 10 <= time.monotonic() - began < 19
+        assert time.monotonic() - began >= 10
+        assert ignored.wait(30) == program.wait(30) == 69
+        assert time.monotonic() - began < 20
         assert two.wait(30) == 69
-        assert 19 <= time.monotonic() - began < 29
+        assert 19 <= time.monotonic() - began < 30
 
 
 def test_a_daemon_that_gets_no_acknowledgement_reports_no_hold(net):
