@@ -120,6 +120,26 @@ def test_parts_on_a_full_disk_make_way_for_a_file_and_its_copies(net):
     assert index.state(host) == "no-room"
 
 
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_a_file_arrives_without_room_for_its_copies_if_no_part_can_go(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    host.up_on_tmpfs(12)
+    first, refused, last = (file_of(f"file~{part_name('m', i)}", bytes(size))
+                            for i, size in enumerate([6_000_000, 7_000_000, 2_000_000]))
+    holder = Holder(net, host)
+    for file, state in ((first, "whole"), (refused, "no-room"), (last, "whole"),
+                        (file_of("file~large", bytes(12_000_000)), "no-room")):
+        holder.offer(file)
+        reaches(host, file, state)
+    assert not holder.probed
+    holder.files = {}
+    holder.offer(other := File(1_500_000))
+    reaches(host, other, "whole")
+    assert holder.probed and first.state(host) == "whole"
+
+
 @pytest.mark.slow
 def test_an_upload_that_waits_for_room_in_vain_names_the_quota(net):
     host, _, holder = filled(net)
