@@ -56,7 +56,7 @@ void folder_remove(const struct content *c, const struct digest *id)
 	(void)unlink(folder_path(c, id, LABEL).s);
 }
 
-int64_t folder_room(const struct content *c)
+static int64_t free_beyond(const struct content *c, uint64_t reserve_max)
 {
 	struct statvfs fs;
 	uint64_t share;
@@ -64,7 +64,17 @@ int64_t folder_room(const struct content *c)
 	if (statvfs(c->folder, &fs) != 0 || fs.f_blocks == 0)
 		return INT64_MAX; /* a write will tell */
 	share = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE;
-	return (int64_t)(fs.f_bavail * fs.f_frsize - MIN(share, RESERVE_MAX));
+	return (int64_t)(fs.f_bavail * fs.f_frsize - MIN(share, reserve_max));
+}
+
+int64_t folder_room(const struct content *c)
+{
+	return free_beyond(c, RESERVE_MAX);
+}
+
+int64_t folder_room_with_reserve(const struct content *c)
+{
+	return free_beyond(c, 0);
 }
 
 int folder_read(int fd, void *bytes, size_t n, uint64_t offset)

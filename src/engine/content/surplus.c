@@ -129,7 +129,7 @@ static void end_round(struct content *c, struct surplus_round *r)
 		room->failures = MIN(room->failures + 1, DOUBLINGS_MAX);
 	}
 	room->dropping = false;
-	room->wanted = 0;
+	room->wanted = room->install = 0;
 	room->review_ms = 0;
 	catalog_announce(c);
 	free(r);
@@ -170,20 +170,16 @@ static void choose(struct content *c, struct surplus_round *r)
 	}
 }
 
-/* Includes the copies outside the store, which probably share its disk. */
-static uint64_t disk_shortfall(const struct content *c, uint64_t bytes)
-{
-	int64_t wanted = (int64_t)(c->promised + COPIES * bytes);
-	int64_t room = folder_room(c);
-
-	return wanted > room ? (uint64_t)(wanted - room) : 0;
-}
-
+/* The copies outside the store probably share its disk, but may use its
+ * reserve. */
 bool surplus_makes_way(struct content *c, uint64_t bytes)
 {
+	uint64_t install = COPIES * bytes;
 	struct space surplus = { 0 };
 
-	if (!c->room.refuses || bytes == 0 || disk_shortfall(c, bytes) == 0)
+	if (!c->room.refuses || bytes == 0)
+		return false;
+	if ((int64_t)(c->promised + install) <= folder_room_with_reserve(c))
 		return false;
 	for (const struct blob *b = c->blobs; b != NULL; b = b->next)
 		if (blob_is_surplus(c, b))
@@ -192,6 +188,7 @@ bool surplus_makes_way(struct content *c, uint64_t bytes)
 	    catalog_check_room(c, space_of(bytes), surplus) != 0)
 		return false;
 	c->room.wanted = MAX(c->room.wanted, bytes);
+	c->room.install = MAX(c->room.install, install);
 	content_wake(c);
 	return true;
 }
@@ -199,8 +196,10 @@ bool surplus_makes_way(struct content *c, uint64_t bytes)
 static uint64_t bytes_to_drop(const struct content *c)
 {
 	uint64_t bytes = MAX(c->room.wanted, c->room.admitted);
+	int64_t lacking =
+		(int64_t)(c->promised + c->room.install) - folder_room(c);
 
-	return MAX(catalog_shortfall(c, bytes), disk_shortfall(c, bytes));
+	return MAX(catalog_shortfall(c, bytes), (uint64_t)MAX(lacking, 0));
 }
 
 void surplus_review(struct content *c)
@@ -217,7 +216,7 @@ void surplus_review(struct content *c)
 	r->job.run = run;
 	r->content = c;
 	r->wanted = bytes_to_drop(c);
-	c->room.wanted = 0;
+	c->room.wanted = c->room.install = 0;
 	if (r->wanted == 0) { /* the last round has made the room */
 		free(r);
 		return;

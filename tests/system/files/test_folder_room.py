@@ -13,6 +13,7 @@ from test_file_transfer import File, Source, send, stored
 from value_host import ValueHost, pair, single, values_frame
 
 PART = 10_000
+RELEASE = "file~seedpeer.deploy.content.tool.1"
 
 
 class Folder:
@@ -102,27 +103,33 @@ def test_a_large_index_arrives_beside_an_unlisted_part_that_does_not_fit(net):
 
 @pytest.mark.hosts
 @pytest.mark.slow
-def test_parts_on_a_full_disk_make_way_for_a_file_and_its_copies(net):
+@pytest.mark.parametrize("key, size, copies", [
+    ("file~other", 1_000_000, None), (RELEASE, 700_000, None),
+    ("file~other", 4_000_000, 0), (RELEASE, 1_000_000, 2), (RELEASE, 2_500_000, 2)])
+def test_parts_on_a_full_disk_make_way_only_for_what_lacks_room(net, key, size, copies):
     net.start_seeds(1)
     host = ValueHost(net)
     disk = host.up_on_tmpfs(12)
-    parts = [file_of(f"file~{part_name('m', i)}", os.urandom(1_000_000)) for i in range(12)]
+    parts = [file_of(f"file~{part_name('m', i)}", os.urandom(size))
+             for i, size in enumerate([1_000_000] * 10 + [9_000_000])]
     index = file_of("file~m", index_of([part.data for part in parts]))
-    holder = Holder(net, host).offer(*parts[:8])
-    host.wait_status(files_bytes=8_000_000, files_missing=0)
-    holder.offer(*parts[8:], index)
+    holder = Holder(net, host).offer(*parts[:10])
+    host.wait_status(files_bytes=10_000_000, files_missing=0)
+    holder.offer(parts[10], index)
     reaches(host, index, "no-room")
-    for size in 1_500_000, 2_500_000:  # the second fits into the idle room, but its copies do not
-        other = file_of(f"file~other{size}", os.urandom(size))
-        holder.offer(other)
-        reaches(host, other, "whole")
-        assert shutil.disk_usage(disk).free > 2 * size
+    host.wait_status(files_bytes=10_000_000 + len(index.data))
+    holder.offer(other := file_of(key, os.urandom(size)))
+    reaches(host, other, "whole")
+    if copies is None:  # it fits, and the disk's reserve takes the copies of a release
+        assert not holder.probed
+    else:
+        assert 0 < shutil.disk_usage(disk).free - copies * size < 2_500_000
     assert index.state(host) == "no-room"
 
 
 @pytest.mark.hosts
 @pytest.mark.slow
-def test_a_file_arrives_without_room_for_its_copies_if_no_part_can_go(net):
+def test_a_release_arrives_without_room_for_its_copies_if_no_part_can_go(net):
     net.start_seeds(1)
     host = ValueHost(net)
     host.up_on_tmpfs(12)
@@ -130,12 +137,12 @@ def test_a_file_arrives_without_room_for_its_copies_if_no_part_can_go(net):
                             for i, size in enumerate([6_000_000, 7_000_000, 2_000_000]))
     holder = Holder(net, host)
     for file, state in ((first, "whole"), (refused, "no-room"), (last, "whole"),
-                        (file_of("file~large", bytes(12_000_000)), "no-room")):
+                        (file_of(f"{RELEASE}0", bytes(12_000_000)), "no-room")):
         holder.offer(file)
         reaches(host, file, state)
     assert not holder.probed
     holder.files = {}
-    holder.offer(other := File(1_500_000))
+    holder.offer(other := file_of(RELEASE, bytes(1_800_000)))
     reaches(host, other, "whole")
     assert holder.probed and first.state(host) == "whole"
 
