@@ -224,7 +224,6 @@ static void describe(const struct setup *s, struct profile *o)
 	o->ordered = s->receive && s->ordered;
 	o->since_last = s->since_last;
 	o->wait_ms = s->wait_ms;
-	o->wait_given = s->wait_given;
 }
 
 int setup_read(seedpeer *p, struct buf *warnings)

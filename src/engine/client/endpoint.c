@@ -196,7 +196,7 @@ static int64_t hold_limit_ms(struct endpoint *e, int64_t now_ms)
 	struct client_state s = client_state(e->client);
 	int64_t unconfirmed = (int64_t)(s.added - s.confirmed);
 
-	if (e->o.profile->wait_given)
+	if (!e->o.profile->outlasts_holds)
 		return now_ms;
 	return now_ms + (unconfirmed - 1) * e->o.profile->wait_ms;
 }

@@ -30,7 +30,7 @@ struct profile options_profile(const struct options *o)
 		.ordered = o->ordered,
 		.since_last = o->since_last,
 		.wait_ms = o->wait_ms,
-		.wait_given = o->wait_given,
+		.outlasts_holds = !o->wait_given,
 	};
 }
 

@@ -34,7 +34,7 @@ struct profile {
 	const char *topics; /* the filter of its subscription */
 	bool ordered, since_last;
 	int64_t wait_ms;
-	bool wait_given; /* otherwise a hold for a slow neighbor restarts it */
+	bool outlasts_holds; /* a hold for a slow neighbor restarts the wait */
 };
 
 /* Reads the configuration of a program without a command line, and sets the

@@ -20,7 +20,8 @@ FLUSH_TWICE = """import os, seedpeer
 peer = seedpeer.Peer()
 peer.send("taken")
 peer.flush()
-peer.send("held")
+for _ in range(3):
+    peer.send("held")
 try:
     peer.flush()
 except TimeoutError:
