@@ -14,6 +14,7 @@
 #define DENIALS_MAX 16 /* then a machine is asked for no further part */
 #define DOUBLINGS_MAX 6U /* of the pause after a round that drops nothing */
 #define COPIES 3 /* a release is stored, handed to the agent, and unpacked */
+#define INSTALL_MARGIN (UINT64_C(256) << 10) /* for its records and logs */
 
 struct surplus_part {
 	struct file_ref ref;
@@ -174,7 +175,7 @@ static void choose(struct content *c, struct surplus_round *r)
  * reserve. */
 bool surplus_makes_way(struct content *c, uint64_t bytes)
 {
-	uint64_t install = COPIES * bytes;
+	uint64_t install = COPIES * bytes + INSTALL_MARGIN;
 	struct space surplus = { 0 };
 
 	if (!c->room.refuses || bytes == 0)

@@ -104,8 +104,8 @@ def test_a_large_index_arrives_beside_an_unlisted_part_that_does_not_fit(net):
 @pytest.mark.hosts
 @pytest.mark.slow
 @pytest.mark.parametrize("key, size, copies", [
-    ("file~other", 1_000_000, None), (RELEASE, 700_000, None),
-    ("file~other", 4_000_000, 0), (RELEASE, 1_000_000, 2), (RELEASE, 2_500_000, 2)])
+    ("file~other", 1_000_000, None), (RELEASE, 600_000, None),
+    ("file~other", 4_000_000, 0), (RELEASE, None, 2), (RELEASE, 2_500_000, 2)])
 def test_parts_on_a_full_disk_make_way_only_for_what_lacks_room(net, key, size, copies):
     net.start_seeds(1)
     host = ValueHost(net)
@@ -118,12 +118,13 @@ def test_parts_on_a_full_disk_make_way_only_for_what_lacks_room(net, key, size, 
     holder.offer(parts[10], index)
     reaches(host, index, "no-room")
     host.wait_status(files_bytes=10_000_000 + len(index.data))
+    size = size or shutil.disk_usage(disk).free // 3 - 20_000  # its copies only just fit
     holder.offer(other := file_of(key, os.urandom(size)))
     reaches(host, other, "whole")
     if copies is None:  # it fits, and the disk's reserve takes the copies of a release
         assert not holder.probed
     else:
-        assert 0 < shutil.disk_usage(disk).free - copies * size < 2_500_000
+        assert 200_000 < shutil.disk_usage(disk).free - copies * size < 2_700_000
     assert index.state(host) == "no-room"
 
 
