@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import socket
 import socketserver
 import sys
@@ -143,12 +144,20 @@ def test_a_hold_takes_at_most_one_wait_for_each_message(net):
         began = time.monotonic()
         one, two, ignored = send(1), send(2), send(2, "ignored")
         program = start(sys.executable, "-c", FLUSH_TWICE)
-        assert one.wait(30) == 69
+        reader, writer = os.pipe()
+        with open(reader) as stdin, open(writer, "wb", 0) as pipe:
+            acknowledged = start(PEER, "--send", stdin=stdin)
+            pipe.write(b"taken\n")
+            assert one.wait(30) == 69
+            pipe.write(b"held\n")
+            resumed = time.monotonic()
         assert time.monotonic() - began >= 10
         assert ignored.wait(30) == program.wait(30) == 69
         assert time.monotonic() - began < 20
         assert two.wait(30) == 69
         assert 19 <= time.monotonic() - began < 30
+        assert acknowledged.wait(30) == 69
+        assert time.monotonic() - resumed < 20
 
 
 def test_a_daemon_that_gets_no_acknowledgement_reports_no_hold(net):
