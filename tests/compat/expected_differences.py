@@ -308,6 +308,11 @@ for version in "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.12.0":
 EXPECTED["0.12.0"]["test_workers.py::test_usage_errors"] = (
     "the usage error now says `applies to receive`; the status is the same")
 
+EXPECTED["0.13.0"] = {
+    "test_versions.py::test_the_library_has_the_number_of_this_version":
+        "it expects the version number of its own release",
+}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
 NOT_RUN = {
