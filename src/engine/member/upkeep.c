@@ -6,7 +6,8 @@
 #include "io/os/clock.h"
 
 /* These need a restart: the member's address and identity, the sizes of tables,
- * and signing, since a run signs all of its messages or none (R18). */
+ * signing, since a run signs all of its messages or none (R18), and compression,
+ * which a connection agrees on only once. */
 static const char *const fixed[] = {
 	"peer.listen",     "peer.advertise",
 	"peer.network",    "peer.name",
@@ -15,7 +16,8 @@ static const char *const fixed[] = {
 	"gossip.max_runs", "store.persist",
 	"security.sign",   "security.require_signed",
 	"control.clients", "peer.relay",
-	"store.use_relay", NULL,
+	"store.use_relay", "store.compress",
+	NULL,
 };
 
 static const char *const foreign[] = { "seed", NULL };
