@@ -10,7 +10,14 @@
 #define PAUSE_MS INT64_C(250)
 #define PATIENCE_MS 3000 /* plus four round trips */
 #define HELP_MS 2000
+#define DISTANT_MS 10 /* a round trip beyond a LAN or a data center */
 #define CHANGE_MS INT64_C(10000)
+
+/* A batch has less patience than a single file, so a retry goes alone. */
+bool batching_starts_at_once(int64_t rtt_ms, unsigned failures, bool awaited)
+{
+	return rtt_ms >= DISTANT_MS && failures == 0 && !awaited;
+}
 
 unsigned batching_credit(unsigned credit)
 {

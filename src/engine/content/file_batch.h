@@ -40,10 +40,13 @@ struct file_batch {
 
 /* --- for the connection --- */
 
-/* Begins a batch if there are files and room for one. `draw` has delivered
- * bytes of `after`. */
+/* Begins a batch if there are files and room for one. `after` is the first file
+ * of `draw`. */
 bool file_batch_begin(struct file_batch *t, struct content *c,
 		      struct draw *draw, const struct blob *after);
+/* Takes that first file before all others, if a batch can take it. */
+void file_batch_adopt(struct content *c, struct file_batch *t, struct blob *b)
+	NEEDS(c->mu);
 /* Claims up to `most` bytes of the oldest file that needs any, or else of a new
  * one. Returns that file, or NULL. It may release the lock meanwhile. */
 struct batch_file *file_batch_claim(struct content *c, struct file_batch *t,
