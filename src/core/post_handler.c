@@ -53,10 +53,15 @@ void post_turn_end(struct post_handler *h, const struct post_batch *b,
 		h->rest_until_ms = now_ms + POST_REST_MS;
 }
 
+bool post_has_hung(const struct post_handler *h, const struct post_batch *b)
+{
+	return find_hang(h, b) < h->hang_count;
+}
+
 bool post_must_rest(const struct post_handler *h, const struct post_batch *b,
 		    int64_t now_ms)
 {
-	return now_ms < h->rest_until_ms && find_hang(h, b) < h->hang_count;
+	return now_ms < h->rest_until_ms && post_has_hung(h, b);
 }
 
 void post_note_verdict(struct post_handler *h, const struct post_batch *b,

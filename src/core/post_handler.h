@@ -25,6 +25,7 @@ void post_turn_begin(struct post_handler *h, const struct post_batch *b);
 void post_turn_missed(struct post_handler *h, const struct post_batch *b);
 void post_turn_end(struct post_handler *h, const struct post_batch *b,
 		   enum answer_verdict verdict, int64_t now_ms);
+bool post_has_hung(const struct post_handler *h, const struct post_batch *b);
 /* After a hang that has kept others out, all batches that have hung rest. If
  * only the last one did, two of them would take turns and starve the others. */
 bool post_must_rest(const struct post_handler *h, const struct post_batch *b,
