@@ -30,6 +30,10 @@ void resend_queue_watch(struct step *s, struct origin *r);
 void resend_queue_forget(struct step *s, struct origin *r);
 /* A neighbor has the run's messages up to that seq. */
 void resend_queue_release(struct step *s, struct origin *r, uint64_t seq);
+/* Decides whether own messages that the journal has lost are acknowledged or
+ * queued. Call it before storing them; slot is LINK_NONE for a client's copy. */
+void resend_queue_recover(struct step *s, struct origin *r,
+			  const struct slice *v, uint8_t slot);
 void resend_queue_pump(struct step *s);
 void resend_queue_tick(struct step *s);
 void resend_queue_answered(struct step *s, uint8_t slot);
