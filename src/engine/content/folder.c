@@ -77,6 +77,15 @@ int64_t folder_room_with_reserve(const struct content *c)
 	return free_beyond(c, 0);
 }
 
+uint64_t folder_disk_size(const struct content *c)
+{
+	struct statvfs fs;
+
+	if (statvfs(c->folder, &fs) != 0)
+		return 0;
+	return (uint64_t)fs.f_blocks * fs.f_frsize;
+}
+
 int folder_read(int fd, void *bytes, size_t n, uint64_t offset)
 {
 	for (size_t done = 0; done < n;) {

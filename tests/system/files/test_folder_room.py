@@ -148,6 +148,74 @@ def test_a_release_arrives_without_room_for_its_copies_if_no_part_can_go(net):
     assert holder.probed and first.state(host) == "whole"
 
 
+def inside(host):
+    return ["nsenter", "-m", "-t", str(host.process.pid), "env", "-C", host.net.directory]
+
+
+def screen_with_a_full_disk(net):
+    """Returns a machine with a folder of 3 MB, 7 MB of surplus parts, and under 3 MB free.
+    Its commands see that disk as ../small."""
+    net.start_seeds(1)
+    host = ValueHost(net)
+    host.set(liveness__timeout="1h")
+    disk = host.up_on_tmpfs(12)
+    clip = file_of(f"file~{part_name('own', 0)}", os.urandom(3_000_000))
+    own = file_of("file~own", index_of([clip.data]))
+    parts = [file_of(f"file~{part_name('m', i)}", os.urandom(size))
+             for i, size in enumerate([1_000_000] * 7 + [12_000_000])]
+    holder = Holder(net, host).offer(clip, own, *parts[:7])
+    host.wait_status(files_bytes=10_000_000 + len(own.data), files_missing=0)
+    holder.offer(parts[7])
+    reaches(host, parts[7], "no-room")
+    host.prefix[:0] = inside(host)
+    return host, disk, holder, clip
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_parts_make_way_for_the_installation_of_a_folder(net):
+    host, disk, _, clip = screen_with_a_full_disk(net)
+    host.succeeds("download", "--mirror", "own", "../small/www", "--wait=60")
+    assert (disk / "www/current/000000").read_bytes() == clip.data
+    assert host.status()["files_bytes"] > 7_000_000
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_parts_make_way_only_for_a_download_that_then_fits(net):
+    host, disk, holder, clip = screen_with_a_full_disk(net)
+    host.succeeds("download", "own", "../small/index")
+    host.succeeds("download", clip.key[5:], "elsewhere")
+    assert not holder.probed
+    host.succeeds("download", clip.key[5:], "../small/clip", "--wait=60")
+    assert (disk / "clip").read_bytes() == clip.data
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_no_part_goes_for_another_disk_or_for_too_little_room(net):
+    host, _, holder, clip = screen_with_a_full_disk(net)
+    (net.directory / "stick").mkdir()
+    net.run(*inside(host), "sh", "-c",
+            "mount -t tmpfs -o size=4m tmpfs stick && fallocate -l 2M stick/other")
+    done = host.run("download", clip.key[5:], "../stick/clip")
+    assert b"No space left" in done.stderr
+    holder.offer(large := file_of("file~large", index_of([clip.data] * 3)))
+    reaches(host, large, "whole")
+    assert b"not enough space" in host.run("download", "--mirror", "large", "../small/www").stderr
+    assert not holder.probed
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_the_wait_for_room_ends_although_no_holder_answers(net):
+    host, _, holder, _ = screen_with_a_full_disk(net)
+    holder.waiting = []
+    done = host.run("download", "--mirror", "own", "../small/www", "--wait=3")
+    assert b"not enough space" in done.stderr
+    wait_until(lambda: holder.waiting)
+
+
 @pytest.mark.slow
 def test_an_upload_that_waits_for_room_in_vain_names_the_quota(net):
     host, _, holder = filled(net)
