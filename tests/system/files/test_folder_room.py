@@ -167,6 +167,7 @@ def screen_with_a_full_disk(net):
     host.wait_status(files_bytes=10_000_000 + len(own.data), files_missing=0)
     holder.offer(parts[7])
     reaches(host, parts[7], "no-room")
+    (disk / "www").mkdir()
     host.prefix[:0] = inside(host)
     return host, disk, holder, clip
 
