@@ -139,11 +139,12 @@ def test_a_release_accepts_a_printed_file_that_uses_nothing_new(net, releases, p
     assert done.returncode == 0, done.stderr.decode()
 
 
-@pytest.mark.parametrize("key", ["hooks.message_retry_for", "http.survey"])
-def test_a_printed_file_keeps_a_new_key_that_is_used(net, key):
+@pytest.mark.parametrize("key, value", [("hooks.message_retry_for", "5m"), ("http.survey", "5m"),
+                                        ("store.compress", "yes")])
+def test_a_printed_file_keeps_a_new_key_that_is_used(net, key, value):
     net.set_up(1)
-    net.config.write_bytes(net.run(PEER, "--set", f"{key}=5m", "print-config").stdout)
-    assert told(net.run(PEER, "print-config"))[key] == "5m"
+    net.config.write_bytes(net.run(PEER, "--set", f"{key}={value}", "print-config").stdout)
+    assert told(net.run(PEER, "print-config"))[key] == value
 
 
 @since("0.5.0")
