@@ -1,0 +1,272 @@
+"""A queue's kept connection, and its batches in flight."""
+
+import base64
+import errno
+import resource
+import signal
+import struct
+
+import noise
+import pytest
+import relayed
+from fixtures import preloaded
+from journal_host import bulk
+from machine_helpers import as_input, gather, machine, switch_off
+from net import wait_until
+from post_batches import MAY_WAIT, OLDEST, batch, collected, post_id
+from post_stream import FakeOffice, answer_until_ahead, open_stream, read_answer, read_batch, send
+
+BACKLOG = bulk(400, 7000)
+CONFIRM = ["--confirm", "--wait=60"]
+QUEUE = "posts,readings,office,queue.db"
+HANDLER = """echo "$SEEDPEER_QUERY_FROM" >>calls; call=$(wc -l <calls)
+while [ -e gate$call ]; do sleep 0.02; done
+[ ! -e fail$call ] && cat >>readings"""
+
+
+def new_office(net, *flags, **settings):
+    """With the flags gateN and failN, the handler's Nth call waits or fails."""
+    office = machine(net, "office", **{"queries__post/readings": "sh handler"}, **settings)
+    (office.directory / "handler").write_text(HANDLER)
+    for name in ("calls", *flags):
+        (office.directory / name).touch()
+    return office
+
+
+def calls(office):
+    """The sender's address in each call of the handler."""
+    return (office.directory / "calls").read_text().split()
+
+
+def post(shop, lines, *options):
+    done = shop.run("post", "readings", "--machine=office", *options, input=as_input(lines))
+    assert done.returncode == 0, done.stderr
+
+
+def movable_clock(host):
+    """Returns a function that lets seconds pass for the host's next daemon."""
+    def skip(seconds):
+        passed, = struct.unpack("16xq", path.read_bytes())
+        with path.open("r+b") as file:
+            file.write(struct.pack("16xq", passed + seconds))
+
+    path = host.directory / "clock"
+    path.write_bytes(bytes(24))
+    host.env = {**preloaded("clock_shim", host.net.directory), "CLOCK_SHIM": str(path)}
+    return skip
+
+
+# --- the collector ---
+
+
+@pytest.mark.sanitize
+def test_a_batch_sent_ahead_counts_only_behind_a_handled_one(net):
+    def answers(*batches):
+        with open_stream(office) as conn:
+            send(conn, *batches)
+            return [read_answer(conn) for _ in batches]
+
+    net.start_seeds(1)
+    office, = gather(net, new_office(net, "fail4"))
+    first = batch(7, 0, b"a", after_run=0)
+    assert answers(first, batch(7, 1, b"b")) == [(7, 1), (7, 2)]
+    clones = batch(7, 1, b"x").replace(post_id(7, 2), post_id(7, 99))
+    assert answers(clones, batch(7, 2, b"y")) == [(7, 2), "closed"]
+    after_gap = [batch(7, 9, b"z" * 30000, flags=OLDEST)] * 20  # unread, they would cause a reset
+    assert answers(batch(7, 2, b"c"), batch(7, 3, b"d"), *after_gap)[:3] == [
+        (7, 3), "failed", "closed"]
+    assert collected(office) == list("abc")
+
+
+def test_an_early_repeat_shows_no_hang(net):
+    def repeat():
+        with open_stream(office) as conn:
+            send(conn, batch(1, 0, b"a"))
+            return read_answer(conn)
+
+    net.start_seeds(1)
+    office = new_office(net, "gate1")
+    skip = movable_clock(office)
+    with open_stream(office.up()) as first:
+        send(first, batch(1, 0, b"a"))
+        wait_until(lambda: calls(office))
+        resource.prlimit(office.process.pid, resource.RLIMIT_NOFILE, (56, 56))  # none may wait
+        skip(35)
+        assert repeat() == "busy"
+        skip(25)
+        assert repeat() == "timeout"
+    (office.directory / "gate1").unlink()
+
+
+def test_an_idle_connection_lasts_until_a_namesake_appears(net):
+    relayed.start_seeds(net)
+    office = new_office(net)
+    skip = movable_clock(office)
+    gather(net, office)
+    with open_stream(office) as conn:
+        send(conn, batch(1, 0, b"a"))
+        assert read_answer(conn) == (1, 1)
+        wait_until(office.status)
+        skip(11)
+        with pytest.raises(TimeoutError):
+            conn.recv(2.5)
+        with relayed.tell(office.process, "Liveliness", nonce=1, namesake=True) as seed:
+            seed.recv()
+        send(conn, batch(1, 1, b"b"))
+        assert read_answer(conn) == "expired"
+    assert collected(office) == ["a"]
+
+
+# --- the sender ---
+
+
+@pytest.fixture
+def backlog(net):
+    """A shop that has just started with a backlog, and its fake collector."""
+    net.start_seeds(1)
+    shop, office = gather(net, machine(net, "shop", faulty_disk=True), machine(net, "office"))
+    shop.env["DISK_SHIM_FILE"] = QUEUE
+    switch_off(net, office)
+    post(shop, BACKLOG)
+    shop.down()
+    shop.process.log_path.unlink()
+    with FakeOffice(office.listen) as fake:
+        yield shop.up(), fake
+
+
+@pytest.mark.sanitize
+def test_a_backlog_continues_quietly_after_a_reset_or_a_partial_mark(backlog):
+    shop, office = backlog
+    conn = office.accept()
+    unanswered = answer_until_ahead(conn)
+    conn.reset()
+    conn = office.accept()
+    repeated = answer_until_ahead(conn)
+    assert repeated.after >= unanswered.after
+    send(conn, repeated.marks[0])
+    conn, handled = office.accept(), repeated.after + 1
+    while handled < len(BACKLOG):
+        got = read_batch(conn)
+        assert got.after == handled and not got.flags & MAY_WAIT
+        send(conn, got.marks[-1])
+        handled += len(got.marks)
+    shop.wait_status(posts_waiting=0)
+    post(shop, ["a router has forgotten the connection"])
+    assert read_batch(office.accept()).after == handled
+    shop.down()
+    assert "waits for" not in shop.process.log_text()
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("answer, trouble", [
+    ({"type": "Answer", "verdict": "failed", "stderr": base64.b64encode(b"why").decode()}, "why"),
+    (b"\1a short mark", "too old")])
+def test_the_last_answer_before_a_reset_gives_the_reason(backlog, answer, trouble):
+    shop, office = backlog
+    conn = office.accept()
+    handled = answer_until_ahead(conn)
+    send(conn, handled.marks[-1], answer)
+    conn.reset()
+    retry = read_batch(office.accept())
+    assert (retry.after, len(retry.marks)) == (handled.after + len(handled.marks), 1)
+    shop.process.wait_log(f"waits for office: .*{trouble}")
+
+
+def test_marks_for_a_lost_file_confirm_nothing_in_the_next(backlog):
+    shop, office = backlog
+    conn = office.accept()
+    flying = answer_until_ahead(conn), read_batch(conn)
+    with shop.disk("errno", errno.ENOSPC):  # the next call opens the file again
+        assert shop.run("post", "readings", "x", "--machine=office", "--wait=0").returncode == 69
+        for path in shop.journal.parent.glob(f"{QUEUE}*"):
+            path.unlink()
+    post(shop, range(500))
+    send(conn, *(got.marks[-1] for got in flying))
+    assert read_batch(office.accept()).after == 0
+    assert shop.status()["posts_waiting"] == 500
+
+
+# --- both ---
+
+
+@pytest.mark.sanitize
+def test_a_backlog_keeps_its_order_through_failures_and_damage(net):
+    net.start_seeds(1)
+    shop, office = gather(net, machine(net, "shop"), new_office(net, "fail9", "fail20"))
+    office.down()
+    post(shop, BACKLOG)
+    shop.down()
+    path = shop.journal.with_name(QUEUE)
+    path.write_bytes(path.read_bytes().replace(b"bulk350", b"bulk???"))
+    office.up()
+    shop.up()
+    wait_until(path.with_name(f"{QUEUE}.damaged-1").exists, 60)
+    post(shop, [], *CONFIRM)
+    posts = dict(zip(collected(office, "id"), zip(collected(office),
+                                                  collected(office, "after_gap"))))
+    assert [data for data, _ in posts.values()] == BACKLOG[:350] + BACKLOG[351:]
+    assert [data for data, gap in posts.values() if gap] == [BACKLOG[351]]
+
+
+@pytest.mark.parametrize("excluded", ["shop", "office"])
+def test_the_removal_of_a_key_ends_a_backlog(net, excluded):
+    def rekey(host):
+        for keys in (old, new), (new,):
+            net.set_key(*keys)
+            host.reload()
+            wait_until(host.status)
+
+    old, new = noise.make_key(), noise.make_key()
+    net.set_up(1)
+    net.set_key(old)
+    seed = net.seed(0)
+    shop, office = gather(net, machine(net, "shop"), new_office(net, "gate1", "gate6"))
+    first, last = (office, shop) if excluded == "shop" else (shop, office)
+    post(shop, BACKLOG)
+    (office.directory / "gate1").unlink()
+    wait_until(lambda: len(calls(office)) == 6)
+    rekey(first)
+    (office.directory / "gate6").unlink()
+    shop.wait_status(post_queues_failing=1)
+    assert len(calls(office)) == 6
+    rekey(last)
+    seed.send_signal(signal.SIGHUP)
+    post(shop, [], *CONFIRM)
+    assert collected(office) == BACKLOG
+
+
+def test_a_backlog_leaves_its_connection_when_a_rotation_begins(net):
+    old = noise.make_key()
+    net.set_up(1)
+    net.set_key(old)
+    net.seed(0)
+    shop, office = gather(net, machine(net, "shop"), new_office(net, "gate1", "gate4"))
+    post(shop, BACKLOG)
+    (office.directory / "gate1").unlink()
+    wait_until(lambda: len(calls(office)) == 4)
+    net.set_key(old, noise.make_key())
+    shop.reload()
+    (office.directory / "gate4").unlink()
+    post(shop, [], *CONFIRM)
+    assert collected(office) == BACKLOG and calls(office)[3] != calls(office)[-1]
+
+
+def test_an_idle_connection_takes_only_spare_room_in_a_relay(net):
+    def outlasts_a_pause():
+        post(shop, ["a"], *CONFIRM)
+        skip(6)
+        post(shop, ["b"], *CONFIRM)
+        return len(set(calls(office)[-2:])) == 1
+
+    seed, = relayed.start_seeds(net, seed__max_relayed=1)  # 8 calls
+    shop = machine(net, "shop")
+    skip = movable_clock(shop)
+    gather(net, shop)
+    office = new_office(net, store__use_relay="yes", liveness__handshake="10m").up()
+    shop.wait_status(machines=2)
+    wait_until(outlasts_a_pause, 60)
+    address = office.status()["address"]
+    with relayed.tell(seed, "Connect", address=address), \
+            relayed.tell(seed, "Connect", address=address):
+        shop.restart()
+        assert not outlasts_a_pause()
