@@ -39,7 +39,8 @@ def calls(office):
 
 
 def post(shop, lines, *options):
-    done = shop.run("post", "readings", "--machine=office", *options, input=as_input(lines))
+    done = shop.run("post", "readings", "--machine=office", *options, input=as_input(lines),
+                    env=shop.env)
     assert done.returncode == 0, done.stderr
 
 
