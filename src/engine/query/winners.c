@@ -1,0 +1,52 @@
+#include "engine/query/winners.h"
+
+#include "io/os/thread.h"
+
+#define WINNERS_MAX 16
+
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* kept.mu */
+static struct member_record winners[WINNERS_MAX];
+static size_t oldest;
+
+static struct member_record *slot_of(const char *about) NEEDS(mu)
+{
+	for (size_t i = 0; i < WINNERS_MAX; i++)
+		if (about_compare_names(winners[i].about, about) == 0)
+			return &winners[i];
+	return NULL;
+}
+
+void winner_note(const struct member_record *m)
+{
+	struct member_record *slot;
+
+	mutex_lock(&mu);
+	slot = slot_of(m->about);
+	if (slot == NULL)
+		slot = &winners[oldest++ % WINNERS_MAX];
+	*slot = *m;
+	mutex_unlock(&mu);
+}
+
+bool winner_find(const char *name, struct member_record *out)
+{
+	const struct member_record *slot;
+
+	mutex_lock(&mu);
+	slot = slot_of(name);
+	if (slot != NULL)
+		*out = *slot;
+	mutex_unlock(&mu);
+	return slot != NULL;
+}
+
+void winner_forget(const char *name)
+{
+	struct member_record *slot;
+
+	mutex_lock(&mu);
+	slot = slot_of(name);
+	if (slot != NULL)
+		*slot->about = '\0';
+	mutex_unlock(&mu);
+}

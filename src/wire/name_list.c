@@ -1,0 +1,176 @@
+#include "wire/name_list.h"
+
+#include "base/about.h"
+#include "base/ascii.h"
+#include "base/payload64.h"
+#include "base/typed.h"
+#include "wire/message.h"
+
+#include <string.h>
+
+struct entry {
+	uint32_t hash; /* of the name; searching these costs less than sorting */
+	struct plain_text name;
+	const char *key;
+};
+
+static uint32_t hash_name(struct plain_text name)
+{
+	uint32_t hash = 0;
+
+	for (size_t i = 0; i < name.n; i++)
+		hash = 31 * hash + (uint8_t)ascii_lower(name.at[i]);
+	return hash;
+}
+
+static void skip(struct plain_text *text, size_t n)
+{
+	text->at += n;
+	text->n -= n;
+}
+
+/* Returns the size of the line end at p, or 0. */
+static size_t line_end(const char *p, size_t n)
+{
+	if (*p == '\r' && n > 1 && p[1] == '\n')
+		return 2;
+	if (*p == '\r' || *p == '\n')
+		return 1;
+	if (n < 3 || *p != '\xe2' || p[1] != '\x80')
+		return 0;
+	return p[2] == '\xa8' || p[2] == '\xa9' ? 3 : 0; /* U+2028, U+2029 */
+}
+
+/* Takes a line off the text, and returns it without its comment. */
+static struct plain_text take_line(struct plain_text *text)
+{
+	struct plain_text line = { text->at, 0 };
+	size_t end = 0;
+
+	while (line.n < text->n &&
+	       (end = line_end(line.at + line.n, text->n - line.n)) == 0)
+		line.n++;
+	skip(text, line.n + end);
+	for (const char *mark = "#;"; *mark != '\0'; mark++) {
+		const char *comment = memchr(line.at, *mark, line.n);
+
+		if (comment != NULL)
+			line.n = (size_t)(comment - line.at);
+	}
+	return line;
+}
+
+static struct plain_text take_word(struct plain_text *line)
+{
+	struct plain_text word;
+
+	for (size_t n; (n = typed_blank(line->at, line->n)) > 0;)
+		skip(line, n);
+	word = (struct plain_text){ line->at, 0 };
+	while (word.n < line->n &&
+	       typed_blank(word.at + word.n, line->n - word.n) == 0)
+		word.n++;
+	skip(line, word.n);
+	return word;
+}
+
+static bool is_name(struct plain_text word)
+{
+	char name[ABOUT_NAME_MAX + 1] = "";
+
+	if (word.n > ABOUT_NAME_MAX)
+		return false;
+	memcpy(name, word.at, word.n);
+	return about_name_fault(name) == NULL;
+}
+
+static bool is_key(struct plain_text word)
+{
+	size_t bytes = 0;
+
+	return word.n == SIGN_KEY_TEXT &&
+	       payload64_scan(word.at, word.n, &bytes) == word.n &&
+	       bytes == KEY_BYTES;
+}
+
+/* Returns the line's fault, or NULL. */
+static const char *add_line(struct name_list *l, struct plain_text line)
+{
+	struct plain_text name = take_word(&line), key = take_word(&line);
+	struct entry e = { hash_name(name), name, key.at };
+	uint64_t version;
+
+	if (name.n == 0)
+		return NULL;
+	if (take_word(&line).n > 0)
+		return "expected only NAME KEY";
+	if (is_same_word("seedpeer-reserved-names", name.at, name.n) &&
+	    decimal_read(key.at, key.n, UINT32_MAX, &version))
+		return version == 1 ? NULL : "this release reads only version 1";
+	if (!is_name(name) || !is_key(key))
+		return "expected NAME KEY, as 'to identity' prints it";
+	buf_add(&l->entries, &e, sizeof e);
+	l->count = l->entries.len / sizeof e;
+	return l->entries.failed ? err_text(ERR_NOMEM) : NULL;
+}
+
+/* A failed command or a copy in progress leaves an empty file, which must not
+ * open the names. */
+static const char *text_fault(struct plain_text text)
+{
+	if (text.n > NAME_LIST_MAX)
+		return "it is larger than 1 MiB";
+	if (typed_is_utf16(text.at, text.n))
+		return "it " TYPED_UTF16;
+	if (text.n > 0 && memchr(text.at, '\0', text.n) != NULL)
+		return "it is not text";
+	if (text.n == 0 || take_word(&text).n == 0)
+		return "it is empty; to reserve no name, remove it";
+	return NULL;
+}
+
+struct name_list name_list_parse(const char *text, size_t n)
+{
+	struct plain_text rest = { text, n };
+	struct name_list l = { .fault = text_fault(rest) };
+
+	for (; l.fault == NULL && rest.n > 0; l.line++)
+		l.fault = add_line(&l, take_line(&rest));
+	return l;
+}
+
+void name_list_free(struct name_list *l)
+{
+	buf_free(&l->entries);
+}
+
+enum name_claim name_list_claim(const struct name_list *l, const char *name,
+				const char *key)
+{
+	const struct entry *v = (const void *)l->entries.data;
+	size_t n = strlen(name);
+	uint32_t hash = hash_name((struct plain_text){ name, n });
+	enum name_claim claim = NAME_OPEN;
+
+	if (l->fault != NULL)
+		return NAME_UNPROVEN;
+	for (size_t i = 0; i < l->count; i++) {
+		if (v[i].hash != hash || v[i].name.n != n ||
+		    ascii_ncasecmp(v[i].name.at, name, n) != 0)
+			continue;
+		if (is_same_word(key, v[i].key, SIGN_KEY_TEXT))
+			return NAME_PROVEN;
+		claim = NAME_UNPROVEN;
+	}
+	return claim;
+}
+
+bool name_list_has_key(const struct name_list *l, const char *key)
+{
+	const struct entry *v = (const void *)l->entries.data;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (is_same_word(key, v[i].key, SIGN_KEY_TEXT))
+			return true;
+	return false;
+}
