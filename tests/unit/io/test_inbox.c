@@ -190,6 +190,28 @@ FIXTURE_TEST(after_the_largest_frame_memory_goes_back_at_once_and_later)
 	assert_true(f->in.raw.cap <= INBOX_IDLE_BYTES);
 }
 
+FIXTURE_TEST(a_stream_of_smaller_frames_gets_a_smaller_buffer)
+{
+	static uint8_t bytes[40 * (FRAME_HEAD_BYTES + 60000)];
+	struct writer w = { .fd = f->fd[1], .bytes = bytes };
+	size_t got, largest = 0;
+	pthread_t t;
+
+	f->in.body_max = 131072;
+	while (w.n < sizeof bytes)
+		w.n += put_frame(bytes + w.n, 0, 'p', 60000);
+	assert_ok(thread_start(&t, write_all, &w, "writer"));
+	for (int i = 0; i < 40; i++) {
+		while (f->in.raw.len - f->in.start < FRAME_HEAD_BYTES + 60000)
+			assert_ok(inbox_fill(&f->in, f->fd[0], SOON, &got));
+		if (f->in.raw.cap > largest)
+			largest = f->in.raw.cap;
+		take(f, 0, 'p', 60000);
+	}
+	thread_join(t);
+	assert_in_range(largest, 60000, 131072);
+}
+
 FIXTURE_TEST(without_memory_bytes_stay_and_come_later)
 {
 	uint8_t bytes[64];
