@@ -190,6 +190,10 @@ def test_parts_make_way_only_for_a_download_that_then_fits(net):
     assert not holder.probed
     host.succeeds("download", clip.key[5:], "../small/clip", "--wait=60")
     assert (disk / "clip").read_bytes() == clip.data
+    holder.probed.clear()
+    with open(disk / "clip", "r+b") as overwritten:
+        host.succeeds("download", clip.key[5:], "-", stdout=overwritten)
+    assert not holder.probed
 
 
 @pytest.mark.hosts
