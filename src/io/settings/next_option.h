@@ -3,9 +3,13 @@
 #define IO_NEXT_OPTION_H
 
 #include <getopt.h>
+#include <stdbool.h>
 
 struct passed { /* the operands so far; starts as zeros */
 	int count, end;
+	/* Optional: may a negative number follow these operands? */
+	bool (*takes_number)(void *ctx, char **operands, int count);
+	void *ctx;
 };
 
 /* Like glibc's getopt_long: an option moves before the operands only at the
