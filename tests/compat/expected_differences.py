@@ -312,6 +312,11 @@ EXPECTED["0.13.0"] = {
     "test_versions.py::test_the_library_has_the_number_of_this_version":
         "it expects the version number of its own release",
 }
+for minor in range(5, 14):
+    file = "test_words.py" if minor < 8 else "test_command_line.py"
+    EXPECTED[f"0.{minor}.0"][
+        f"{file}::test_wrong_command_lines_are_refused[peer-put k -5-2-if a value begins wi]"
+    ] = "it expects a usage error for a negative number, which is now a value"
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
