@@ -29,7 +29,7 @@ NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
          "machine": ["--members"], "current": ["--members", "--follow"],
          "default": ["--get", "a.b"], "matching": ["--delete"], "batch": ["--query", "uptime"],
          "await-restart": ["--query", "uptime"], "previous": ["download", "a"],
-         "mirror": ["--delete", "a"], "exec": ["--receive"],
+         "mirror": ["--delete", "a"], "exec": ["--receive"], "skip-history": ["--receive"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
