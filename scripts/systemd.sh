@@ -19,6 +19,7 @@
 #   programs     the examples till and office as services, across restarts and an outage
 #   workers      receive --exec handles 1,000 messages across 20 stops and kills
 #   posts        a shop behind NAT posts to a file in the sandbox, across reboots
+#   names        names are reserved, the collector is replaced, and a purge removes the list
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
@@ -47,6 +48,7 @@ umask 022
 . tests/soak/containers/libraries.sh
 . tests/soak/containers/lifeline.sh
 . tests/soak/containers/manual.sh
+. tests/soak/containers/names.sh
 . tests/soak/containers/owners.sh
 . tests/soak/containers/posts.sh
 . tests/soak/containers/programs.sh
@@ -811,7 +813,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|owners|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|names|owners|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
