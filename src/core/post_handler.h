@@ -3,7 +3,7 @@
 #ifndef CORE_POST_HANDLER_H
 #define CORE_POST_HANDLER_H
 
-#include "wire/post_batch.h"
+#include "core/post_search.h"
 
 #define POST_HANGS_MAX 64
 #define POST_REST_MS QUERY_MS_MAX /* as long as a hang */
@@ -17,6 +17,7 @@ struct post_handler {
 	long long running; /* the run whose turn it is */
 	bool has_kept_out; /* another run, in this turn */
 	long long failed_run;
+	struct post_suspects suspects;
 	int64_t rest_until_ms, failing_until_ms, unread_until_ms;
 };
 

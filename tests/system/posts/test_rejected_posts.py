@@ -1,0 +1,157 @@
+"""[hooks] post_retry_for, and receipts. unit/core/test_post_search.c has the decisions."""
+
+import errno
+import re
+import socketserver
+import tempfile
+
+import pytest
+from machine_helpers import as_input, gather, machine
+from net import wait_until
+from post_batches import OLDEST, batch, collected, deliver, offer, post_id
+from sinks import Recorder, rejected, retry_rejected, serving
+
+KEY = "queries__post/readings"
+CHOOSY = """batch=$(cat)
+[ -e corrected ] || case $batch in
+*oops*) echo not a number >&2; exit 65 ;;
+*crash*) kill -KILL $$ ;;
+*down*) echo no database >&2; exit 75 ;;
+*hang*) touch hanging; exec sleep 100 ;;
+esac
+printf '%s\\n' "$batch" >>readings
+"""
+# Ends a search after progress: it fails on the first offer behind a lone bad post, if an earlier
+# offer has shown that their batch goes on.
+PARTIAL = """cat >offer; exec <offer
+! rm once 2>/dev/null || { touch cut; exit 75; }
+sed '$d' offer | grep -q oops && touch inside
+grep -qv oops offer || mv inside once
+"""
+QUEUE = "posts,readings,@rejected:9d41c7e05b36a8f2,queue.db"
+
+
+def collector(net, script=CHOOSY, name="office", **settings):
+    net.start_seeds(1)
+    host = machine(net, name, **{KEY: "sh handler", "hooks__post_retry_for": "100ms", **settings})
+    host.env = {**host.env, "DISK_SHIM_FILE": QUEUE}
+    (host.directory / "handler").write_text(script)
+    return host
+
+
+def correct(host):
+    (host.directory / "corrected").touch()
+
+
+def follow_doctor(host):
+    done = host.run("doctor")
+    command = re.search("wrong .* run '(to posts .*?)'", " ".join(done.stdout.decode().split()))
+    assert done.returncode != 0 and host.run(*command[1].split()).returncode == 0
+    host.wait_status(posts_waiting=0)
+
+
+@pytest.mark.sanitize
+def test_a_rejected_post_is_kept_once_and_unchanged(net):
+    host, = gather(net, collector(net))
+    for _ in "first", "after a crash that loses the mark":
+        assert deliver(host, 1, 4, b"oops", flags=OLDEST) == (1, 5)
+        host.process.wait_log(f"readings from shop: set aside {post_id(1, 5).hex()} .*65")
+        host.process.wait_log("not a number")
+        host.process.kill()
+        for path in host.directory.glob("state/collected*"):
+            path.unlink()
+        gather(net, host)
+    assert host.ask("to", "posts")[0].items() >= {
+        "machine": "@rejected", "waiting": 1, "cause": "refused"}.items()
+    retry_rejected(host)
+    wait_until(lambda: rejected(host) == host.status()["posts_waiting"] == 1, 30)
+    correct(host)
+    follow_doctor(host)
+    assert [collected(host, field) for field in ("id", "machine", "time_ms", "after_gap")] == [
+        [post_id(1, 5).hex()], ["shop"], [5], [True]]
+
+
+def test_the_mark_waits_until_the_post_is_synced(net):
+    host = collector(net, faulty_disk=True).up()
+    assert deliver(host, 1, 0, b"oops") == (1, 1)
+    with host.disk("errno", errno.ENOSPC):
+        assert "cannot set a rejected post aside" in deliver(host, 1, 1, b"oops")
+    with host.power_loss_after():
+        assert deliver(host, 1, 1, b"oops") == (1, 2)
+    assert rejected(host.up()) == 2
+
+
+def test_a_full_queue_holds_up_the_sender_until_it_is_dropped(net):
+    host = collector(net, "exit 65", gossip__store_bytes="1MiB").up()
+    for seq in range(32):
+        assert deliver(host, 1, seq, b"x" * 32768) == (1, seq + 1)
+    assert "@rejected is full" in deliver(host, 1, 32, b"x")
+    assert host.run("to", "posts", "drop", "readings", "@rejected").returncode == 0
+    assert not list(host.directory.glob("state/posts*"))
+    assert deliver(host, 1, 32, b"x") == (1, 33)
+
+
+def test_unknown_failures_set_aside_one_post_for_each_success(net):
+    host = collector(net).up()
+    wait_until(lambda: [deliver(host, run, 0, b"crash") for run in (1, 2)] and rejected(host))
+    answers = [deliver(host, run, 0, b"crash") for run in (1, 2)]
+    assert answers.count("failed: ") == 1
+    assert deliver(host, 3, 0, b"a") == (3, 1)
+    wait_until(lambda: [deliver(host, run, 0, b"crash") for run in (1, 2)] == [(1, 1), (2, 1)])
+
+
+def test_receipts_need_no_setting_and_echoed_data_is_none(net):
+    receipt = f"seedpeer-stored {post_id(1, 1).hex()}"
+    host = collector(net, "cat; exit 65", hooks__post_retry_for="no").up()
+    assert deliver(host, 1, 0, f"\n{receipt}\n".encode()).startswith("failed")
+    (host.directory / "handler").write_text(f"echo {receipt}; exit 65")
+    assert deliver(host, 1, 0, b"a", b"b", b"c") == (1, 1)
+    assert host.ask("to", "posts") == []
+
+
+def test_a_socket_rejects_with_its_http_status(net):
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        host = collector(net, **{KEY: f"unix:{folder}/socket"}).up()
+        assert deliver(host, 1, 0, b"!422").startswith("no-handler")
+        with serving(socketserver.UnixStreamServer(f"{folder}/socket", Recorder)):
+            assert deliver(host, 1, 0, b"a", b"!422") == (1, 2)
+            assert deliver(host, 1, 2, b"!503") == "failed: HTTP status 503\n"
+    assert rejected(host) == 1
+    host.process.wait_log("post/readings.* reason")
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_a_stop_during_a_search_keeps_its_mark_and_blames_no_post(net):
+    host = collector(net).up()
+    with offer(host, batch(1, 0, b"a", b"oops", b"hang", b"b")):
+        wait_until((host.directory / "hanging").exists)
+        assert host.process.ends(seconds=30) == 0
+    assert deliver(host.up(), 1, 0) == (1, 2)
+    assert (collected(host), rejected(host)) == (["a"], 1)
+
+
+@pytest.mark.sanitize
+def test_partial_marks_in_a_stream_are_no_failure_but_what_follows_one_is(net):
+    office, shop = gather(net, collector(net, PARTIAL + CHOOSY), machine(net, "shop"))
+    lines = [f"{'oops' * (n % 150 == 70)}{n}".ljust(1000, ".") for n in range(600)]
+    post = ["post", "readings", "--machine=office"]
+    assert shop.run(*post, "--confirm", "--wait=90", input=as_input(lines)).returncode == 0
+    assert collected(office) == [line for line in lines if "oops" not in line]
+    assert (office.directory / "cut").exists()
+    assert rejected(office) == 4 and "status 75" not in shop.process.synced_log()
+    assert shop.run(*post, "oops", "down").returncode == 0
+    wait_until(lambda: "no database" in shop.ask("to", "posts")[0]["trouble"], 30)
+
+
+def test_a_machine_named_rejected_gets_its_posts_and_can_reject_some(net):
+    host, = gather(net, collector(net, name="@rejected"))
+    post, tagged = ["post", "readings", "--confirm", "--wait=60"], QUEUE.split(",")[2]
+    assert host.run(*post, "--machine=@rejected", "oops", "a").returncode == 0
+    host.restart()
+    assert host.run(*post, "--machine=@rejected", "b").returncode == 0
+    assert host.run(*post, f"--machine={tagged}", "c").returncode == 1
+    assert {queue["machine"] for queue in host.ask("to", "posts")} == {"@rejected", tagged}
+    correct(host)
+    follow_doctor(host)
+    assert collected(host) == ["a", "b", "oops"]
