@@ -20,6 +20,7 @@
 #   workers      receive --exec handles 1,000 messages across 20 stops and kills
 #   posts        a shop behind NAT posts to a file in the sandbox, across reboots
 #   names        names are reserved, the collector is replaced, and a purge removes the list
+#   databases    readings, metrics, MQTT and 10,000 journal entries, across outages and reboots
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
@@ -43,6 +44,7 @@ umask 022
 . tests/soak/containers/boards.sh
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
+. tests/soak/containers/databases.sh
 . tests/soak/containers/folders.sh
 . tests/soak/containers/images.sh
 . tests/soak/containers/libraries.sh
@@ -813,7 +815,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|names|owners|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

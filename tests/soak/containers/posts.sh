@@ -10,10 +10,14 @@ collected() { as_ann "jq -r .data $READINGS | xargs | grep -Fx '$*'"; }
 
 post_as_ann() { as_ann "seedpeer-peer post $* --machine office" shop17; }
 
-set_up_the_collector() {
+name_the_collector() {
 	on alpha 'echo SEEDPEER_PEER_NAME=office >>/etc/seedpeer/peer-any.env
 		systemctl restart seedpeer-peer@any'
 	eventually on shop17 'seedpeer-peer query ping --machine office'
+}
+
+set_up_the_collector() {
+	name_the_collector
 	on alpha "$(merged posts Sending 1); systemctl reload seedpeer-peer@any"
 }
 
