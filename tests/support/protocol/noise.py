@@ -142,6 +142,19 @@ class Handshake:
         self._mix_hash(sealed)
         return self.hello + mine + sealed
 
+    def respond(self, first):
+        """For who accepts instead: (the answer, what we receive, what we send)"""
+        theirs, mine = first[16:48], x25519(self.secret, BASE)
+        self._mix_hash(theirs)
+        self._mix_key(theirs)
+        self._mix_hash(first[48:])
+        self._mix_hash(mine)
+        self._mix_key(mine)
+        self._mix_key(x25519(self.secret, theirs))
+        sealed = self.half.seal(self.hash, b"")
+        self._mix_hash(sealed)
+        return mine + sealed, *(Half(temp[:32]) for temp in _hkdf(self.chain, b"", 2))
+
     def second(self, answer):
         """(what we send, what we receive)"""
         theirs, sealed = answer[:32], answer[32:]
@@ -204,3 +217,16 @@ class Keyed:
     def shutdown(self, how):
         self.raw.sendall(self.record(b""))
         self.raw.shutdown(how)
+
+
+class Accepted(Keyed):
+    """The same for a peer that was dialed."""
+
+    def __init__(self, sock, key):
+        self.raw = sock
+        self.held = self.plain = b""
+        self.ended = False
+        handshake = Handshake(key, TO_PEER)
+        answer, self.into, self.out = handshake.respond(self._exactly(64))
+        sock.sendall(answer)
+        self.handshake_hash = handshake.hash
