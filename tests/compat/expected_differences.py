@@ -309,6 +309,8 @@ EXPECTED["0.12.0"]["test_workers.py::test_usage_errors"] = (
     "the usage error now says `applies to receive`; the status is the same")
 
 EXPECTED["0.13.0"] = {
+    "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it looks for the new key [store] compress in the old manual",
     "test_versions.py::test_the_library_has_the_number_of_this_version":
         "it expects the version number of its own release",
 }

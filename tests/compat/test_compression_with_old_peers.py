@@ -39,6 +39,7 @@ def test_posts_travel_to_and_from_an_old_daemon(net, released, old):
 def test_an_old_library_stays_a_client_of_a_daemon_with_the_setting(net, released):
     host = keyed_machine(net, "shop", True).up()
     done = net.run(*host.prefix, sys.executable, "-uBc",
-                   "import seedpeer, subprocess, sys\nwith seedpeer.Peer(): subprocess.run(sys.argv[1:])",
+                   "import seedpeer, subprocess, sys\n"
+                   "with seedpeer.Peer(): subprocess.run(sys.argv[1:])",
                    PEER, "to", "status", "--json", env={"PYTHONPATH": str(released / "bin/lib")})
     assert done.returncode == 0 and b'"clients":1' in done.stdout, done

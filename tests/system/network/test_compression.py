@@ -19,7 +19,8 @@ from proxy import Proxy
 @pytest.mark.sanitize
 @pytest.mark.parametrize("wants", ["acceptor", "dialer", "neither"])
 def test_the_wish_of_one_side_covers_both_directions(net, wants):
-    hosts = gather(net, *(keyed_machine(net, name, name == wants) for name in ("acceptor", "dialer")))
+    hosts = gather(net, *(keyed_machine(net, name, name == wants)
+                          for name in ("acceptor", "dialer")))
     assert travels_compressed(*hosts) == travels_compressed(*hosts[::-1]) == (wants != "neither")
 
 
