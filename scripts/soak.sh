@@ -6,7 +6,7 @@
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   senders     500 kills and 50 power losses around numbered messages
 #   sales       the manual's till and office under faults; 30 shops return (MINUTES=10)
-#   posts       200 kills, 30 power cuts and more (SEED=N); 100 machines return; needs root
+#   posts       200 kills and 30 power cuts, also in distant backlogs (SEED=N); 100 machines return; needs root
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   folders     200 changes of a folder, with kills and power cuts (SEED=N); needs root

@@ -1,5 +1,8 @@
 """Posts under random faults, on real file systems. Run by `scripts/soak.sh posts`.
 
+Two senders are behind NAT on a long line, and one of them compresses. Each round of faults begins
+while one of their queues sends a backlog, and so has several batches in flight.
+
 SEED=N repeats a plan of faults, but not its timing.
 """
 
@@ -14,7 +17,9 @@ import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
+import hosts
 import pytest
 import real_disk
 from journal_host import JournalHost
@@ -23,9 +28,13 @@ from net import SLOW, wait_until
 
 pytestmark = pytest.mark.slow
 KILLS, POWER_CUTS, CRASHES_IN_A_ROUND = 200, 30, 5
+NEAR, FAR = 0, 1  # the hosts at the ends of the long line
+ROUND_TRIP_MS, MBIT = 300, 8
+BACKLOG = 3500  # over 30 batches; a sender must be able to keep all between two restores
 SMALL_STORE = {"gossip__store_bytes": "256K", "gossip__max_data": "8K"}
 # It stores outside the collector's disk, like a client of a database.
 HANDLER = """[ ! -e fail-before ] || exit 1
+[ ! -e fail-sometimes ] || [ $(($$ % 3)) != 0 ] || exit 1
 while [ -e hang ]; do sleep 0.2; done
 cat >>handled
 [ ! -e fail-after ]
@@ -49,10 +58,17 @@ class Writer:
         self.queued, self.confirmed = set(), set()
         self.erased = set()  # from the collector's file, by a restore
         self.statuses = collections.Counter()
+        self.turn = threading.Lock()
+
+    def line(self, number):
+        """Half of the lines compress as far as a connection allows."""
+        size = self.chance.choice([10, 10, 256, 2000])
+        filler = self.chance.choice(["." * size, self.chance.randbytes(size // 2).hex()])
+        return f"{number} {filler}"[:size]
 
     def post(self, count, *options):
         numbers = range(len(self.offered), len(self.offered) + count)
-        lines = [f"{n} ".ljust(self.chance.choice([10, 10, 256, 2000]), ".") for n in numbers]
+        lines = list(map(self.line, numbers))
         self.offered += lines
         confirmed = self.confirmed  # a restore during the call replaces the set
         done = self.host.run("post", self.name, "--machine=office", *options,
@@ -67,8 +83,18 @@ class Writer:
 
     def write_until(self, stop):
         while not stop.wait(self.chance.uniform(0, 0.15)):
-            self.post(self.chance.choice([1, 1, 3, 20]), "--wait=1",
-                      *self.chance.choice([[], ["--confirm"]]))
+            with self.turn:
+                self.post(self.chance.choice([1, 1, 3, 20]), "--wait=1",
+                          *self.chance.choice([[], ["--confirm"]]))
+
+    def waiting(self):
+        return self.host.status()["posts_waiting"]
+
+    def start_backlog(self):
+        """Returns when the first part is confirmed, which has widened the window."""
+        with self.turn:
+            assert self.post(BACKLOG, "--wait=60") == 0
+        wait_until(lambda: self.waiting() < 0.9 * BACKLOG, 120, "the backlog is under way")
 
     def first_arrivals(self, posts):
         """Returns its posts by number. A repeat must have the same id, time and data."""
@@ -95,16 +121,23 @@ class Writer:
 
 
 class Fleet:
-    def __init__(self, net, cleanup, chance):
-        def machine(name, **settings):
-            return real_disk.DiskHost(net, "ext4", cleanup, name=name, peer__name=name, **settings)
+    def __init__(self, net, network, cleanup, chance):
+        def machine(name, far=False, **settings):
+            host = real_disk.DiskHost(net, "ext4", cleanup, name=name, peer__name=name, **settings)
+            host.prefix[:0] = network.add_behind(FAR) if far else network.prefix(NEAR)
+            host.set(peer__listen=f"0.0.0.0:{host.port}")
+            return host
 
         self.net, self.chance, self.counts = net, chance, collections.Counter()
         net.set_key(KEY)
-        self.seed, = net.start_seeds(1)
+        self.network = network
+        with network.inside(NEAR), mock.patch.object(net, "host", network.address(NEAR)):
+            self.seed, = net.start_seeds(1)
         self.office = office = machine("office")
+        self.distant = [machine("far", far=True),
+                        machine("packed", far=True, store__compress="yes")]
         self.senders = [machine("shop1"), machine("shop2", store__use_relay="yes"),
-                        machine("small", **SMALL_STORE)]
+                        machine("small", **SMALL_STORE), *self.distant]
         self.files = {"file": office.device.path / "posts", "program": office.directory / "handled"}
         self.backup = office.directory / "backup"
         (office.directory / "handler").write_text(HANDLER)
@@ -114,7 +147,7 @@ class Fleet:
             host.device.sync()
             host.up()
         for host in office, *self.senders:
-            host.wait_status(machines=4)
+            host.wait_status(machines=1 + len(self.senders))
         self.writers = [Writer(host, name, chance.random())
                         for host in self.senders for name in self.files]
 
@@ -123,11 +156,15 @@ class Fleet:
         return {writer: set(writer.first_arrivals(posts))
                 for writer in self.writers if writer.name == "file"}
 
-    def crash(self, kind):
+    def crash(self, kind, busy):
+        """Prefers the two ends of the busy writer's backlog."""
         time.sleep(self.chance.uniform(0, 0.8))
-        hosts = [self.office, self.office, *self.senders]
-        host = self.chance.choice([host for host in hosts if not host.process.killed])
+        ends = [self.office, self.office, busy.host]
+        host = self.chance.choice([host for host in ends * 2 + self.senders
+                                   if not host.process.killed])
         assert host.process.running(), host.process.err()
+        if host in ends and busy.waiting() > BACKLOG / 10:
+            self.counts[f"{kind} within a backlog"] += 1
         host.process.kill()
         if kind == "power cuts":
             host.device.lose_power()
@@ -169,8 +206,15 @@ class Fleet:
         self.office.process.kill()
         self.seed.kill()
         yield
-        self.seed = self.net.seed(0)
+        with self.network.inside(NEAR):
+            self.seed = self.net.seed(0)
         self.office.up()
+
+    @contextlib.contextmanager
+    def bad_line(self, **how):
+        self.network.cut([FAR], **how)
+        yield
+        self.network.heal()
 
     def back_up(self):
         self.office.down()
@@ -195,9 +239,12 @@ class Fleet:
     def conditions(self):
         while True:
             deck = [("full disks", self.full_disk(self.office)),
-                    ("full disks", self.full_disk(self.chance.choice(self.senders[1:]))),
+                    ("full disks", self.full_disk(self.chance.choice(self.senders[1:-1]))),
                     ("failing handlers", self.bad_handler("fail-before")),
                     ("failing handlers", self.bad_handler("fail-after")),
+                    ("failing handlers", self.bad_handler("fail-sometimes")),
+                    ("lost answers", self.bad_line(way=hosts.TO)),
+                    ("resets", self.bad_line(verdict="reject with tcp reset")),
                     ("hung handlers", self.bad_handler("hang")),
                     ("outages", self.outage()), ("restores", self.restore()),
                     *[("rounds with only crashes", contextlib.nullcontext())] * 2]
@@ -208,12 +255,14 @@ class Fleet:
         self.chance.shuffle(crashes)
         self.wait_for_progress(tasks)
         self.back_up()
-        for at, (name, condition) in zip(range(0, len(crashes), CRASHES_IN_A_ROUND),
-                                         self.conditions()):
+        distant = itertools.cycle(writer for writer in self.writers if writer.host in self.distant)
+        for at, (name, condition), busy in zip(range(0, len(crashes), CRASHES_IN_A_ROUND),
+                                               self.conditions(), distant):
             print(f"{time.strftime('%T', time.gmtime())} crash {at}: {name}", flush=True)
+            busy.start_backlog()
             with condition:
                 for kind in crashes[at:at + CRASHES_IN_A_ROUND]:
-                    self.crash(kind)
+                    self.crash(kind, busy)
             self.counts[name] += 1
             self.wait_for_progress(tasks)
 
@@ -226,20 +275,34 @@ class Fleet:
         for writer in self.writers:
             self.counts.update(writer.check(posts[writer.name]))
             self.counts.update({f"status {status}": n for status, n in writer.statuses.items()})
+        assert self.counts["kills within a backlog"] >= KILLS / 10
         for host in self.senders:
             host.wait_status(posts_waiting=0)
         for host in self.office, *self.senders:
             assert not list(host.state.glob("*.damaged-*"))
 
 
-def test_no_queued_post_is_lost(net, report):
+@pytest.fixture
+def long_line():
+    if reason := hosts.why_not():
+        pytest.skip(reason)
+    if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+        pytest.skip("needs /dev/net/tun")
+    with hosts.Hosts(2) as network:
+        network.limit_line(FAR, f"{MBIT}mbit", f"{MBIT}mbit", queue=MBIT * 125 * ROUND_TRIP_MS)
+        network.delay_line(FAR, ROUND_TRIP_MS / 2, 0)
+        yield network
+
+
+@pytest.mark.hosts
+def test_no_queued_post_is_lost(long_line, net, report):
     if reason := real_disk.enter_namespace() or real_disk.why_not("ext4"):
         pytest.skip(reason)
-    signal.alarm(int(1800 * SLOW))  # replaces the time limit of slow tests
+    signal.alarm(int(3000 * SLOW))  # replaces the time limit of slow tests
     seed, stop = int(os.environ.get("SEED", random.randrange(10**6))), threading.Event()
     print(f"SEED={seed}")
     with contextlib.ExitStack() as cleanup, contextlib.closing(net):
-        fleet = Fleet(net, cleanup, random.Random(seed))
+        fleet = Fleet(net, long_line, cleanup, random.Random(seed))
         with ThreadPoolExecutor(len(fleet.writers)) as pool:
             tasks = [pool.submit(writer.write_until, stop) for writer in fleet.writers]
             try:

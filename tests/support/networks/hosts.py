@@ -9,6 +9,7 @@ Nothing has a name that could be left behind: a namespace lives as long as a
 `cat` of ours in it, and that ends when we do, because we hold its stdin.
 """
 
+import contextlib
 import ctypes
 import os
 import re
@@ -102,15 +103,21 @@ class Hosts:
         """What a command starts with that is to run on host i; its pid stays the same."""
         return ["nsenter", f"--net=/proc/{self.held[i].pid}/ns/net", "--", *self.wrapper]
 
-    def listen(self, i, port):
-        """Returns a socket of ours that listens on host i."""
+    @contextlib.contextmanager
+    def inside(self, i):
+        """Moves the calling thread to host i. Sockets and processes that it creates stay there."""
         with open("/proc/thread-self/ns/net") as here, \
                 open(f"/proc/{self.held[i].pid}/ns/net") as there:
             _checked(LIBC.setns(there.fileno(), CLONE_NEWNET))
             try:
-                return socket.create_server(("", port))
+                yield
             finally:
                 _checked(LIBC.setns(here.fileno(), CLONE_NEWNET))
+
+    def listen(self, i, port):
+        """Returns a socket of ours that listens on host i."""
+        with self.inside(i):
+            return socket.create_server(("", port))
 
     # --- hosts as masquerading routers
 
