@@ -60,6 +60,7 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
           "long-line": long_line.long_line, "posts": readings.posts,
+          "post-backlog": readings.backlog,
           **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 

@@ -196,8 +196,8 @@ class Mirror(Leaf):
         return {"listen": f"{address}:{PORT}", "http": f"{address}:{PORT + 2}",
                 "jetstream": {"domain": f"host{host}", "store_dir": f"store{host}"}}
 
-    def routes(self) -> str:
-        with closing(HTTPConnection(self.hosts.address(SHOP), PORT + 2, timeout=10)) as monitor:
+    def routes(self, host: int) -> str:
+        with closing(HTTPConnection(self.hosts.address(host), PORT + 2, timeout=10)) as monitor:
             monitor.request("GET", "/leafz?subs=1")
             return monitor.getresponse().read().decode()
 
@@ -211,7 +211,7 @@ class Mirror(Leaf):
         with timed() as figures:
             self.start_server(SHOP)
             # A mirror that finds no route to its source would pause for seconds.
-            self.wait(lambda: api in self.routes(), "the leaf's link")
+            self.wait(lambda: api in self.routes(SHOP), "the leaf's link")
             leaf.request("STREAM.CREATE.b", mirror={"name": "b", "external": {"api": api}},
                          **stream)
             self.wait(lambda: leaf.request("STREAM.INFO.b")["state"]["messages"] == count,

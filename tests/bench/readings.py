@@ -1,65 +1,139 @@
-"""The rows of `--only posts`: what it costs a distant machine to report 256 bytes a second.
+"""A distant machine reports readings: what a day costs (`--only posts`), and how long a backlog
+takes (`--only post-backlog`).
 
 The networks are those of long_line.py. The reference is a NATS leaf node with a stream, which a
 stream of the hub sources over TLS; it does not sync each record. The line counts both directions,
-with headers and idle traffic. The machine's state is on a loop device, so this needs root.
+with headers and idle traffic. For a day's cost, the machine's state is on a loop device, which
+needs root. A backlog's time includes starting and connecting the distant program.
 """
 
 import json
 import os
+import random
 import subprocess
 import tempfile
 import time
 from argparse import Namespace
-from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
+import long_line
 from clusters import NATS_SERVER, JetStream
 from distant_calls import OFFICE, ROUND_TRIP_MS, SHOP
 from distribution import PORT, namespaces
 from durable import SIZE
-from long_line import FAR, Figures, Mirror, Ours
+from long_line import FAR, Figures, Mirror, Ours, timed
+from network import Failed
 from rows import Bar, Row
 from wear import loop_device
 
 FLUSH_SECONDS = 30  # as Linux writes back unsynced data
-MEASURED_SECONDS, QUICK_SECONDS = 120, 2
-BARS = {"line": Bar("value", "<=", 115, 80), "disk": Bar("value", "<=", 2000, 1200)}
+RUN_SECONDS, QUICK_SECONDS = 660, 3  # with the warm-up
+PAUSES = 1, 10  # seconds between readings
+BACKLOG = 100_000
+METERED = """[liveness]
+interval = 1m
+timeout = 3m
+busy_interval = 5m
+[seed]
+period = 10m
+[overlay]
+repair_max = 5m
+"""
+
+
+def reading(second: int) -> str:
+    """Returns a weather station's JSON of SIZE bytes, with noise in each measurement."""
+    def between(least: float, most: float, count: int = 1) -> str:
+        return ",".join(f"{random.uniform(least, most):.2f}" for _ in range(count))
+
+    return (f'{{"station":"harbor-north-pier","id":"{os.urandom(4).hex()}",'
+            f'"time":{1_800_000_000 + second},"air_celsius":{between(14, 16)},'
+            f'"soil_celsius":[{between(10, 13, 3)}],"humidity":{between(60, 70)},'
+            f'"pressure_hpa":{between(1010, 1015)},"wind_mps":[{between(1, 9, 4)}],'
+            f'"wind_degrees":{between(200, 260)},"battery_volts":{between(12, 13)},'
+            '"state":"charging"}')
 
 
 class Posts(Ours):
-    folder, template = f"host{FAR}", "{}\n"
+    title, folder, template = "default", f"host{FAR}", "{}\n"
     warm_seconds = 420  # a new daemon rotates its links, and logs every ping
+    common_settings = sender_settings = ""
 
     def configure(self, i: int) -> None:
         super().configure(i)
-        if i == 0:
-            with (self.directory / "host0.ini").open("a") as file:
-                file.write(f"[queries]\npost/readings = file:{self.directory}/readings\n")
+        own = {0: f"[queries]\npost/readings = file:{self.directory}/readings\n",
+               FAR: self.sender_settings}
+        with (self.directory / f"host{i}.ini").open("a") as file:
+            file.write(self.common_settings + own.get(i, ""))
 
     def prepare_writer(self) -> list:
         (self.directory / "readings").touch()
-        self.join()
+        self.start_daemon(FAR)
+        self.await_figure("machines", FAR + 1, 0)  # the sender's own status would add traffic
         return self.command(FAR, "post", "readings", "--machine", "host0")
 
     def arrived(self) -> int:
         return (self.directory / "readings").read_bytes().count(b"\n")
 
+    def queue_offline(self, records: list[str]) -> None:
+        self.join()
+        self.network.cut([FAR], verdict="reject with tcp reset")
+        self.peer(FAR, "post", "readings", "--machine", "host0", "--wait", "60",
+                  text="\n".join(records))
+        self.stop_daemon(FAR)
+        self.network.heal()
+
+    def send_backlog(self, count: int) -> Figures:
+        records, path = list(map(reading, range(count))), self.directory / "readings"
+        path.touch()
+        self.queue_offline(records)
+        before, arrived = self.network.line_bytes(FAR), 0
+        with path.open("rb") as file, timed() as figures:
+            self.start_daemon(FAR)
+            while arrived < count:
+                time.sleep(0.05)
+                arrived += self.wait(file.read, "more posts").count(b"\n")
+        figures["MB"] = (self.network.line_bytes(FAR) - before) / 1e6
+        if [json.loads(line)["data"] for line in path.read_bytes().splitlines()] != records:
+            raise Failed("the posts did not arrive once and in order")
+        return figures
+
+
+class Compressed(Posts):
+    title, sender_settings = "compressed", "[store]\ncompress = yes\n"
+
+
+class Metered(Posts):
+    title, common_settings = "metered", METERED
+    warm_seconds = 60  # leaves one period, with its renewal
+
+
+class MeteredCompressed(Metered, Compressed):
+    title = "metered, compressed"
+
 
 class Source(Mirror):
     # The writer reads nothing, so it answers the server's pings in advance.
-    folder, template = f"store{SHOP}", f"PUB readings {SIZE}\r\n{{}}\r\nPONG\r\n"
-    warm_seconds, started = 30, (OFFICE, SHOP)
+    title, folder, template = "NATS", f"store{SHOP}", f"PUB readings {SIZE}\r\n{{}}\r\nPONG\r\n"
+    warm_seconds, started = 60, (OFFICE, SHOP)
 
     def api(self, host: int) -> JetStream:
         return JetStream(self.directory, PORT, self.given.yards, self.hosts.address(host))
 
-    def prepare_writer(self) -> list:
+    def start(self) -> None:
+        super().start()
         self.api(SHOP).request("STREAM.CREATE.b", name="b", storage="file", subjects=["readings"])
-        self.wait(lambda: f"$JS.host{OFFICE}.API" in self.routes(), "the leaf's link")
+
+    def collect(self) -> None:
+        # A source that finds no route to its stream would pause for seconds.
+        self.wait(lambda: f"$JS.host{SHOP}.API" in self.routes(OFFICE), "the leaf's link")
         self.api(OFFICE).request("STREAM.CREATE.all", name="all", storage="file", sources=[
             {"name": "b", "external": {"api": f"$JS.host{SHOP}.API"}}])
+
+    def prepare_writer(self) -> list:
+        self.collect()
         return [*self.hosts.prefix(SHOP), "bash", "-c",
                 f'exec >/dev/tcp/{self.hosts.address(SHOP)}/{PORT}; echo "$0"; exec cat',
                 f"CONNECT {json.dumps({'verbose': False})}\r"]
@@ -67,23 +141,41 @@ class Source(Mirror):
     def arrived(self) -> int:
         return self.api(OFFICE).request("STREAM.INFO.all")["state"]["messages"]
 
+    def send_backlog(self, count: int) -> Figures:
+        self.api(SHOP).publish(PORT, [("readings", reading(i)) for i in range(count)])
+        leaf = self.processes.pop()
+        leaf.terminate()
+        leaf.wait()
+        self.wait(lambda: f"$JS.host{SHOP}.API" not in self.routes(OFFICE), "the leaf's end")
+        (self.directory / f"{SHOP}.log").unlink()  # it says that the server is ready
+        before = self.hosts.line_bytes(SHOP)
+        with timed() as figures:
+            self.start_server(SHOP)
+            self.collect()
+            self.wait(lambda: self.arrived() == count, "each record, once")
+        return {**figures, "MB": (self.hosts.line_bytes(SHOP) - before) / 1e6}
 
-def report(pipe: int, template: str, seconds: int, flush: Callable[[], int]) -> None:
-    begin = time.monotonic()
-    for second in range(1, seconds + 1):
-        os.write(pipe, template.format(os.urandom(SIZE // 2).hex()).encode())
-        time.sleep(max(0, begin + second - time.monotonic()))
-        if second % FLUSH_SECONDS == 0:
-            flush()
+
+DAILY = Posts, Metered, MeteredCompressed
+# By system, pause and figure.
+DAILY_BARS = {(Posts, 1, "line"): Bar("value", "<=", 115, 80),
+              (Posts, 1, "disk"): Bar("value", "<=", 2000, 1200)}
+BACKLOG_BARS = {Posts: Bar("ratio", "<=", 1.0, 0.8), Compressed: Bar("ratio", "<=", 0.6, 0.3)}
 
 
-def measure(system: type, given: Namespace) -> Figures:
+def daily_cost(system: type, pause: int, given: Namespace) -> Figures:
     """Returns megabytes a day."""
-    def counters_after(count: int) -> Figures:
-        cluster.wait(lambda: cluster.arrived() == count, "each record, once")
+    def counters_after(first: int, end: int) -> Figures:
+        begin = time.monotonic() - first
+        for second in range(first + pause, end + 1, pause):
+            os.write(pipe.fileno(), system.template.format(reading(second)).encode())
+            time.sleep(max(0, begin + second - time.monotonic()))
+            if second % FLUSH_SECONDS == 0:
+                written()
+        cluster.wait(lambda: cluster.arrived() == end // pause, "each record, once")
         return {"line": hosts.line_bytes(cluster.far), "disk": written()}
 
-    warm, seconds = (1, QUICK_SECONDS) if given.quick else (system.warm_seconds, MEASURED_SECONDS)
+    warm, total = (1, QUICK_SECONDS) if given.quick else (system.warm_seconds, RUN_SECONDS)
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, \
             loop_device(Path(directory, system.folder)) as written, \
             namespaces.Hosts(FAR + 1) as hosts, \
@@ -91,23 +183,52 @@ def measure(system: type, given: Namespace) -> Figures:
         hosts.delay_line(cluster.far, ROUND_TRIP_MS / 2, 0)
         cluster.start()
         with cluster.spawn(cluster.prepare_writer(), stdin=subprocess.PIPE).stdin as pipe:
-            report(pipe.fileno(), system.template, warm, written)
-            before = counters_after(warm)
-            report(pipe.fileno(), system.template, seconds, written)
-            after = counters_after(warm + seconds)
-    return {name: (after[name] - before[name]) / seconds * 86400 / 1e6 for name in BARS}
+            before, after = counters_after(0, warm), counters_after(warm, total)
+    return {name: (after[name] - before[name]) / (total - warm) * 86400 / 1e6 for name in after}
+
+
+def obstacle(*devices: str) -> str | None:
+    if not all(os.access(device, os.W_OK) for device in devices):
+        return f"needs root and {', '.join(devices)}"
+    return namespaces.why_not()
+
+
+def beside_nats(title: str) -> str:
+    return f"{title} / NATS{'' if NATS_SERVER else ' (not run)'}"
 
 
 def posts(given: Namespace) -> tuple[list[Row], dict]:
-    """Returns the rows, and their figures. These vary little, so there is one round."""
-    obstacle = namespaces.why_not()
-    if not all(os.access(device, os.W_OK) for device in ("/dev/net/tun", "/dev/loop-control")):
-        obstacle = "needs root, /dev/net/tun and a loop device"
-    if obstacle:
-        return [Row("posts", "posts", "", None, note=obstacle)], {}
-    ours = measure(Posts, given)
-    nats = measure(Source, given) if NATS_SERVER else {}
-    rows = [Row("posts", f"posts: the sender's {name} / NATS{'' if nats else ' (not run)'}",
-                "MB/day", None, bar=bar, values=[ours[name]],
-                references=[nats[name]] if nats else []) for name, bar in BARS.items()]
-    return rows, {"ours": ours, "nats": nats}
+    """Returns the rows, and their figures. Bytes vary little and need no free core, so all
+    networks run once, side by side."""
+    def row(system: type, pause: int, name: str) -> Row:
+        return Row("posts", beside_nats(f"a post every {pause} s, {system.title}: {name}"),
+                   "MB/day", None, bar=DAILY_BARS.get((system, pause, name)),
+                   values=[costs[system, pause][name]],
+                   references=[costs[Source, pause][name]] if NATS_SERVER else [])
+
+    if reason := obstacle("/dev/net/tun", "/dev/loop-control"):
+        return [Row("posts", "posts", "", None, note=reason)], {}
+    pauses = PAUSES[:1] if given.quick else PAUSES
+    systems = [*DAILY, Source] if NATS_SERVER else DAILY
+    cases = [(system, pause) for system in systems for pause in pauses]
+    with ThreadPoolExecutor(len(cases)) as pool:
+        costs = dict(zip(cases, pool.map(lambda case: daily_cost(*case, given), cases)))
+    rows = [row(system, pause, "line") for system in DAILY for pause in pauses]
+    rows += [row(Posts, pause, "disk") for pause in pauses]
+    return rows, {f"{system.title}, {pause} s": cost for (system, pause), cost in costs.items()}
+
+
+def backlog(given: Namespace) -> tuple[list[Row], dict]:
+    """Returns the rows, and the figures of all rounds."""
+    if reason := obstacle("/dev/net/tun"):
+        return [Row("post-backlog", "waiting posts", "", None, note=reason)], {}
+    count = BACKLOG // long_line.QUICK_DIVISOR if given.quick else BACKLOG
+    systems = [*BACKLOG_BARS, Source] if NATS_SERVER else [*BACKLOG_BARS]
+    results: dict[str, list[Figures]] = {system.title: [] for system in systems}
+    for system in systems * given.rounds:
+        results[system.title].append(long_line.measure(system, system.send_backlog, count, given))
+    return [Row("post-backlog", beside_nats(f"{count:,} waiting posts, {system.title}"), unit, None,
+                bar=bar if unit == "s" and NATS_SERVER else None,
+                values=[one[unit] for one in results[system.title]],
+                references=[one[unit] for one in results.get(Source.title, [])])
+            for system, bar in BACKLOG_BARS.items() for unit in ("s", "MB")], results

@@ -161,12 +161,19 @@ def test_the_long_line_counts_at_least_one_copy_of_a_backlog(monkeypatch, tmp_pa
 @pytest.mark.hosts
 def test_the_posts_rows_count_at_least_the_data(monkeypatch, tmp_path):
     monkeypatch.setattr(bench.readings, "NATS_SERVER", None)
+    monkeypatch.setattr(bench.readings, "DAILY", bench.readings.DAILY[:1])
     table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "posts",
                                           "--out", str(tmp_path)]))
     assert raw["failures"] == []
     if table[0].note:
         pytest.skip(table[0].note)
     assert min(row.value for row in table) > 256 * 86400 / 1e6
+
+
+def test_the_posts_rows_use_the_size_and_the_recipe_of_the_manual():
+    manual = (ROOT / "docs/nat.md").read_text().replace("\n    ", "\n")
+    assert f"\n\n{bench.readings.METERED}\n" in manual
+    assert {len(bench.readings.reading(second)) for second in range(100)} == {256}
 
 
 def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
