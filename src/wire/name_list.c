@@ -9,24 +9,39 @@
 #include <string.h>
 
 struct entry {
-	uint32_t hash; /* of the name; searching these costs less than sorting */
+	uint32_t previous; /* in its bucket; or 0 */
 	struct plain_text name;
 	const char *key;
 };
 
-static uint32_t hash_name(struct plain_text name)
+static size_t bucket_of(struct plain_text name)
 {
 	uint32_t hash = 0;
 
 	for (size_t i = 0; i < name.n; i++)
 		hash = 31 * hash + (uint8_t)ascii_lower(name.at[i]);
-	return hash;
+	return hash % NAME_LIST_BUCKETS;
 }
 
 static void skip(struct plain_text *text, size_t n)
 {
 	text->at += n;
 	text->n -= n;
+}
+
+/* Counts the leading ASCII that is at least `least`, in blocks of 8. A command
+ * parses the whole list for one query, so this saves most of its cost. */
+static size_t count_plain(struct plain_text text, uint8_t least)
+{
+	const uint64_t ones = UINT64_MAX / 255;
+	size_t n = 0;
+
+	for (uint64_t block; n + sizeof block <= text.n; n += sizeof block) {
+		memcpy(&block, text.at + n, sizeof block);
+		if (((block | (block - least * ones)) & 0x80 * ones) != 0)
+			break;
+	}
+	return n;
 }
 
 /* Returns the size of the line end at p, or 0. */
@@ -44,7 +59,7 @@ static size_t line_end(const char *p, size_t n)
 /* Takes a line off the text, and returns it without its comment. */
 static struct plain_text take_line(struct plain_text *text)
 {
-	struct plain_text line = { text->at, 0 };
+	struct plain_text line = { text->at, count_plain(*text, ' ') };
 	size_t end = 0;
 
 	while (line.n < text->n &&
@@ -66,7 +81,7 @@ static struct plain_text take_word(struct plain_text *line)
 
 	for (size_t n; (n = typed_blank(line->at, line->n)) > 0;)
 		skip(line, n);
-	word = (struct plain_text){ line->at, 0 };
+	word = (struct plain_text){ line->at, count_plain(*line, '!') };
 	while (word.n < line->n &&
 	       typed_blank(word.at + word.n, line->n - word.n) == 0)
 		word.n++;
@@ -97,7 +112,8 @@ static bool is_key(struct plain_text word)
 static const char *add_line(struct name_list *l, struct plain_text line)
 {
 	struct plain_text name = take_word(&line), key = take_word(&line);
-	struct entry e = { hash_name(name), name, key.at };
+	uint32_t *latest = &l->latest[bucket_of(name)];
+	struct entry e = { *latest, name, key.at };
 	uint64_t version;
 
 	if (name.n == 0)
@@ -111,6 +127,7 @@ static const char *add_line(struct name_list *l, struct plain_text line)
 		return "expected NAME KEY, as 'to identity' prints it";
 	buf_add(&l->entries, &e, sizeof e);
 	l->count = l->entries.len / sizeof e;
+	*latest = (uint32_t)l->count;
 	return l->entries.failed ? err_text(ERR_NOMEM) : NULL;
 }
 
@@ -149,16 +166,18 @@ enum name_claim name_list_claim(const struct name_list *l, const char *name,
 {
 	const struct entry *v = (const void *)l->entries.data;
 	size_t n = strlen(name);
-	uint32_t hash = hash_name((struct plain_text){ name, n });
+	uint32_t at = l->latest[bucket_of((struct plain_text){ name, n })];
 	enum name_claim claim = NAME_OPEN;
 
 	if (l->fault != NULL)
 		return NAME_UNPROVEN;
-	for (size_t i = 0; i < l->count; i++) {
-		if (v[i].hash != hash || v[i].name.n != n ||
-		    ascii_ncasecmp(v[i].name.at, name, n) != 0)
+	while (at != 0) {
+		const struct entry *e = &v[at - 1];
+
+		at = e->previous;
+		if (e->name.n != n || ascii_ncasecmp(e->name.at, name, n) != 0)
 			continue;
-		if (is_same_word(key, v[i].key, SIGN_KEY_TEXT))
+		if (is_same_word(key, e->key, SIGN_KEY_TEXT))
 			return NAME_PROVEN;
 		claim = NAME_UNPROVEN;
 	}

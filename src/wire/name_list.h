@@ -5,6 +5,7 @@
 #include "base/buf.h"
 
 #define NAME_LIST_MAX (1 << 20) /* bytes */
+#define NAME_LIST_BUCKETS 256
 
 enum name_claim {
 	NAME_OPEN,    /* no line has the name */
@@ -15,6 +16,7 @@ enum name_claim {
 struct name_list {
 	struct buf entries;
 	size_t count;
+	uint32_t latest[NAME_LIST_BUCKETS]; /* entries, counted from 1 */
 	const char *fault; /* or NULL */
 	unsigned line;     /* of the fault; 0: the whole text */
 };

@@ -11,7 +11,7 @@ from exclusion import Site, next_second
 from machine_helpers import gather, is_listed, machine, switch_off
 from net import BIN, freeze, wait_until
 from post_batches import collected
-from reserved import (CONFIRM, STRANGER, ask_price, line_of, new_office, post, reserve,
+from reserved import (CONFIRM, HANDLERS, STRANGER, ask_price, line_of, new_office, post, reserve,
                       start_keyed_seed, wait_trouble)
 
 OK, REFUSED = (0, ["office ok"]), (1, ["office refused"])
@@ -103,6 +103,18 @@ def test_a_changed_list_applies_to_the_next_batch_of_a_kept_connection(pair, end
     assert collected(office) == ["a"]
     reserve(pair[end], right)
     assert sender.wait(60) == 0 and collected(office) == ["a", "b"]
+
+
+def test_a_collector_tries_the_rejected_posts_of_a_listed_sender_again(pair):
+    shop, office = pair
+    for host in pair:
+        reserve(host, line_of(shop) + line_of(office))
+    office.reload(hooks__post_retry_for="1s", **{"queries__post/readings": "sh -c 'exit 65'"})
+    post(shop, "a", *CONFIRM)
+    office.reload(**HANDLERS)
+    assert office.run(*"to posts move readings @rejected readings office".split()).returncode == 0
+    post(office, "b", *CONFIRM)
+    assert collected(office, "machine") == ["shop", "office"]
 
 
 def test_each_query_sees_the_file_as_it_is_now(pair):
