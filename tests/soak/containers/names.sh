@@ -7,8 +7,9 @@ NAMES=/etc/seedpeer/reserved-names
 
 # name_machine HOST NAME
 name_machine() {
-	on "$1" "echo SEEDPEER_PEER_NAME=$2 >>/etc/seedpeer/peer-any.env
-		$(merged posts Sending 1); systemctl restart seedpeer-peer@any"
+	on "$1" "mkdir -p /etc/seedpeer/config.ini.d
+		printf '%s\\n' '[peer]' 'name = $2' >/etc/seedpeer/config.ini.d/name.ini
+		$(merged posts Sending 1); systemctl try-restart seedpeer-peer@any seedpeer-deploy"
 }
 
 # start_agent HOST NAME: ann's key comes from alpha.
@@ -48,6 +49,7 @@ replace_the_office() {
 names() {
 	set_up_a_shop
 	name_machine alpha office
+	eventually on alpha 'seedpeer-peer forget alpha'
 	as_ann 'mkdir .ssh; ssh-keygen -q -t ed25519 -N "" -C ann -f .ssh/id_ed25519'
 	start_agent alpha office
 	start_agent shop17 shop17
