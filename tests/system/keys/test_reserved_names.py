@@ -105,6 +105,21 @@ def test_a_changed_list_applies_to_the_next_batch_of_a_kept_connection(pair, end
     assert sender.wait(60) == 0 and collected(office) == ["a", "b"]
 
 
+def test_a_changed_list_ends_a_backlog_in_flight(pair):
+    shop, office = pair
+    gate, runs = office.directory / "gate", office.directory / "runs"
+    gate.touch()
+    (office.directory / "handler").write_text(
+        "wc -l >>runs; while [ -e gate ] && [ $(wc -l <runs) = 9 ]; do sleep .1; done")
+    office.reload(**{"queries__post/readings": "sh handler"})
+    post(shop, input=(b"x" * 30000 + b"\n") * 300)
+    wait_until(lambda: runs.exists() and len(runs.read_text().split()) == 9, 60)
+    reserve(shop, f"office {STRANGER}")
+    gate.unlink()
+    wait_trouble(shop, "another identity")
+    assert sum(map(int, runs.read_text().split())) < 150
+
+
 def test_a_collector_tries_the_rejected_posts_of_a_listed_sender_again(pair):
     shop, office = pair
     for host in pair:
