@@ -44,6 +44,15 @@ struct answer_field answer_field(const char *text, const char *name)
 	return f;
 }
 
+bool answer_is_one_object(const char *text)
+{
+	cJSON *json = cJSON_ParseWithOpts(text, NULL, true);
+	bool is_object = cJSON_IsObject(json);
+
+	cJSON_Delete(json);
+	return is_object;
+}
+
 bool answer_is(const char *text, const char *name, const char *value)
 {
 	struct answer_field f = answer_field(text, name);

@@ -17,5 +17,6 @@ struct answer_field {
 struct answer_field answer_field(const char *text, const char *name);
 /* Returns whether the field is there, and its `s` is that value. */
 bool answer_is(const char *text, const char *name, const char *value);
+bool answer_is_one_object(const char *text); /* and nothing else */
 
 #endif
