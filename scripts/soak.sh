@@ -95,6 +95,7 @@ posts() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'posts under faults' processes gcc tests/soak/soak_posts.py -n 2
 	stage 'a fleet returns with posts' with_hosts processes gcc tests/soak/soak_posts_scale.py
+	stage 'posts into databases' processes gcc tests/soak/soak_databases.py
 }
 
 values() {

@@ -140,7 +140,7 @@ def test_a_release_accepts_a_printed_file_that_uses_nothing_new(net, releases, p
 
 
 @pytest.mark.parametrize("key, value", [("hooks.message_retry_for", "5m"), ("http.survey", "5m"),
-                                        ("store.compress", "yes")])
+                                        ("store.compress", "yes"), ("hooks.post_retry_for", "5m")])
 def test_a_printed_file_keeps_a_new_key_that_is_used(net, key, value):
     net.set_up(1)
     net.config.write_bytes(net.run(PEER, "--set", f"{key}={value}", "print-config").stdout)

@@ -60,7 +60,7 @@ follow_mqtt() {
 		systemctl reload seedpeer-peer@any'
 	on alpha "$(documented databases Sources 1)"
 	eventually on alpha 'mosquitto_pub -t sensors/a -m open; grep open /var/log/seedpeer/mqtt'
-	on alpha 'cd /etc/mosquitto; mosquitto_passwd -cb users ann secret; chown mosquitto users
+	on alpha 'cd /etc/mosquitto; mosquitto_passwd -c -b users ann secret; chown mosquitto users
 		printf "allow_anonymous false\npassword_file $PWD/users\n" >conf.d/login.conf
 		(umask 077; printf "%s\n" "-u ann" "-P secret" >/etc/seedpeer/mqtt-options)
 		sed -Ei "s/^#([A-Z])/\1/" /etc/systemd/system/post-mqtt@.service
