@@ -36,10 +36,11 @@ class Postgres:
         self.folder, self.bin, self.user = folder, found[-1].parent, []
         self.uri = f"postgresql:///postgres?host={folder}&port=5432&user=postgres"
         if os.geteuid() == 0:  # which PostgreSQL refuses
-            os.chown(folder, NOBODY, NOBODY)
+            os.chown(folder, NOBODY, -1)
             self.user = AS_NOBODY
         subprocess.run([*self.user, self.bin / "initdb", "-NUpostgres", "-Atrust", "-EUTF8",
                         "--locale=C", folder], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+        os.chmod(folder, 0o750)  # daemons of the tests obey file modes, even as root
         Path(folder, "pg_hba.conf").write_text("local all guarded password\nlocal all all trust\n")
 
     def start(self):
