@@ -4,8 +4,7 @@
 
 #include "engine/posts/queue.h"
 
-/* Makes a queue, and starts its thread, unless it is for rejected posts. Returns
- * NULL if either fails. */
+/* Makes a queue, and starts its thread. Returns NULL if either fails. */
 struct post_queue *post_queue_add(struct post_queues *all,
 				  const struct spool_name *id) NEEDS(all->mu);
 /* Waits for its thread and its callers, and frees it. */
