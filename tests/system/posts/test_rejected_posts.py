@@ -3,12 +3,14 @@
 import errno
 import re
 import socketserver
+import struct
 import tempfile
 
 import pytest
+from fixtures import preloaded
 from machine_helpers import as_input, gather, machine
 from net import wait_until
-from post_batches import OLDEST, batch, collected, deliver, offer, post_id
+from post_batches import OLDEST, answer, batch, collected, deliver, offer, post_id
 from sinks import Recorder, rejected, retry_rejected, serving
 
 KEY = "queries__post/readings"
@@ -81,6 +83,15 @@ def test_the_mark_waits_until_the_post_is_synced(net):
     assert rejected(host.up()) == 2
 
 
+def test_rejected_posts_are_reported_once_their_file_is_readable_again(net):
+    host = collector(net, faulty_disk=True).up()
+    assert deliver(host, 1, 0, b"oops") == (1, 1)
+    host.down()
+    with host.disk("read", 1):
+        assert host.up().ask("to", "posts")[0]["cause"] == "disk"
+    wait_until(lambda: rejected(host) == 1, 60)
+
+
 def test_a_full_queue_holds_up_the_sender_until_it_is_dropped(net):
     host = collector(net, "exit 65", gossip__store_bytes="1MiB").up()
     for seq in range(32):
@@ -107,6 +118,21 @@ def test_receipts_need_no_setting_and_echoed_data_is_none(net):
     (host.directory / "handler").write_text(f"echo {receipt}; exit 65")
     assert deliver(host, 1, 0, b"a", b"b", b"c") == (1, 1)
     assert host.ask("to", "posts") == []
+
+
+def test_a_hang_after_progress_makes_the_other_posts_of_its_batch_rest(net):
+    script = f"echo seedpeer-stored {post_id(1, 1).hex()}; [ ! -e hanging ] || exit 0; "
+    host = collector(net, script + "touch hanging; while echo; do sleep 0.02; done")
+    clock = net.directory / "clock"
+    clock.write_bytes(bytes(24))
+    host.env = {**preloaded("clock_shim", net.directory), "CLOCK_SHIM": str(clock)}
+    with offer(host.up(), batch(1, 0, b"a", b"b")) as first, clock.open("r+b", 0) as file:
+        wait_until((host.directory / "hanging").exists)
+        wait_until(lambda: answer(offer(host, batch(2, 0, b"c"), 300)).startswith("busy"))
+        file.write(struct.pack("3q", 0, 0, 301))
+        assert answer(first) == (1, 1)
+    assert "other senders go first" in deliver(host, 1, 1, b"b")
+    assert deliver(host, 2, 0, b"c") == (2, 1)
 
 
 def test_a_socket_rejects_with_its_http_status(net):
