@@ -8,7 +8,7 @@ import sys
 import pytest
 from api_host import ApiHost
 from exclusion import Site, next_second
-from machine_helpers import gather, is_listed, machine, switch_off
+from machine_helpers import gather, is_listed, machine, ping, switch_off
 from net import BIN, freeze, wait_until
 from post_batches import collected
 from reserved import (CONFIRM, HANDLERS, STRANGER, ask_price, line_of, new_office, post, reserve,
@@ -80,6 +80,26 @@ def test_the_winner_is_dialed_without_the_seeds_until_it_loses_its_line(net, pai
     (office.directory / "asked").unlink()
     reserve(shop, line_of(twin))
     assert call(shop) == ["ok"] and got_nothing(office)
+
+
+def test_two_proven_daemons_leave_no_winner_and_get_no_posts(net, pair):
+    shop, office = pair
+    second, twin = (start_listed(net, new_office(net, folder)) for folder in ("second", "twin"))
+    reserve(shop, line_of(office) + line_of(second))
+    wait_until(lambda: call(shop) == ["ok", "ok"])
+    assert call(shop) == ["ok", "ok"]
+    post(shop, "a")
+    wait_trouble(shop, "2 members have that name")
+    assert got_nothing(twin)
+
+
+def test_a_proof_counts_only_for_its_own_name(pair):
+    shop, office = pair
+    reserve(shop, f"{line_of(shop)}office {STRANGER}")
+    freeze(office.process.pid)  # so that the shop's proof comes first
+    answers = ping(shop, "--wait=2")
+    office.process.send_signal(signal.SIGCONT)
+    assert answers[0] == 1 and answers[1][0] == "office unreachable"
 
 
 def test_a_pipeline_may_share_a_reserved_name(net, pair):
@@ -175,6 +195,13 @@ def test_the_list_may_be_beside_the_key(net, pair):
     answers = call(shop)
     secrets.chmod(0o700)
     assert answers == ["refused"] and call(shop) == ["ok"]
+
+    (secrets / "reserved-names").unlink()
+    assert call(shop) == ["ok"]
+    secrets.chmod(0)
+    answers = call(shop)
+    secrets.chmod(0o700)
+    assert answers == ["ok"]
 
 
 def test_doctor_checks_the_own_line_and_the_command_only_the_file(net):

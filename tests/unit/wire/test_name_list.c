@@ -4,6 +4,7 @@
 
 #define A "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 #define B "aAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+#define C "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAE="
 #define LONGEST "123456789012345678901234567890123456789012345678901234567890123"
 #define BYTES(text) text, sizeof(text) - 1
 
@@ -17,11 +18,13 @@ TEST(a_name_needs_a_key_of_its_own_lines)
 		{ "office", B, NAME_UNPROVEN }, { "office", "", NAME_UNPROVEN },
 		{ "an", A, NAME_PROVEN },       { "an", B, NAME_PROVEN },
 		{ "c0", A, NAME_OPEN }, /* it has the hash of "an" */
+		{ "till", A, NAME_OPEN }, /* in the bucket of "till22" */
+		{ "office", C, NAME_UNPROVEN },
 		{ "offic", A, NAME_OPEN },      { "office2", A, NAME_OPEN },
 		{ "", "", NAME_OPEN },          { LONGEST, B, NAME_PROVEN },
 	};
-	struct name_list l =
-		name_list_parse(BYTES("an " A "\nOffice " A "\nan " B "\n" LONGEST " " B));
+	struct name_list l = name_list_parse(BYTES(
+		"an " A "\nOffice " A "\nan " B "\ntill22 " A "\n" LONGEST " " B));
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
 		assert_int_equal(name_list_claim(&l, rows[i].name, rows[i].key),
@@ -70,6 +73,7 @@ TEST(a_fault_closes_all_names)
 		{ BYTES("x AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), 1, "NAME KEY" },
 		{ BYTES("\"x\" " A), 1, "NAME KEY" },
 		{ BYTES(LONGEST "4 " A), 1, "NAME KEY" },
+		{ BYTES("seedpeer-reserved-names 0\nx " A), 1, "version" },
 		{ BYTES("seedpeer-reserved-names 2\nx " A), 1, "version" },
 	};
 
