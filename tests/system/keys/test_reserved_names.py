@@ -204,6 +204,32 @@ def test_the_list_may_be_beside_the_key(net, pair):
     assert answers == ["ok"]
 
 
+@pytest.mark.parametrize("has_list", [False, True])
+def test_a_failing_folder_stops_queries_only_if_it_had_a_list(net, has_list):
+    start_keyed_seed(net)
+    vault = net.directory / "vault"
+    vault.mkdir()
+    if has_list:
+        (vault / "reserved-names").write_text("# none")
+    office, = gather(net, machine(net, "office", ApiHost, http__queries="yes", **HANDLERS,
+                                  security__key_file=shutil.copy(net.directory / "key", vault)))
+    shutil.rmtree(vault)
+    vault.symlink_to("vault")
+    assert call(office) == ["refused" if has_list else "ok"]
+
+
+@pytest.mark.root
+def test_a_list_of_another_user_counts_unless_all_may_write_to_its_folder(net):
+    start_keyed_seed(net)
+    office, = gather(net, new_office(net))
+    os.chown(reserve(office, ""), 4321, 4321)
+    assert ask_price(office) == REFUSED
+    office.directory.chmod(0o1777)
+    assert ask_price(office) == OK
+    reserve(office, "")
+    assert ask_price(office) == REFUSED
+
+
 def test_doctor_checks_the_own_line_and_the_command_only_the_file(net):
     start_keyed_seed(net)
     office, = gather(net, new_office(net))
