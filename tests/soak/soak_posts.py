@@ -30,7 +30,8 @@ pytestmark = pytest.mark.slow
 KILLS, POWER_CUTS, CRASHES_IN_A_ROUND = 200, 30, 5
 NEAR, FAR = 0, 1  # the hosts at the ends of the long line
 ROUND_TRIP_MS, MBIT = 300, 8
-BACKLOG = 3500  # over 30 batches; a sender must be able to keep all between two restores
+BACKLOG = 3500  # over 30 batches
+LARGE_STORE = {"gossip__store_bytes": "128M"}  # keeps all backlogs between two restores
 SMALL_STORE = {"gossip__store_bytes": "256K", "gossip__max_data": "8K"}
 # It stores outside the collector's disk, like a client of a database.
 HANDLER = """[ ! -e fail-before ] || exit 1
@@ -134,8 +135,8 @@ class Fleet:
         with network.inside(NEAR), mock.patch.object(net, "host", network.address(NEAR)):
             self.seed, = net.start_seeds(1)
         self.office = office = machine("office")
-        self.distant = [machine("far", far=True),
-                        machine("packed", far=True, store__compress="yes")]
+        self.distant = [machine("far", far=True, **LARGE_STORE),
+                        machine("packed", far=True, store__compress="yes", **LARGE_STORE)]
         self.senders = [machine("shop1"), machine("shop2", store__use_relay="yes"),
                         machine("small", **SMALL_STORE), *self.distant]
         self.files = {"file": office.device.path / "posts", "program": office.directory / "handled"}
@@ -216,7 +217,13 @@ class Fleet:
         yield
         self.network.heal()
 
+    def drain(self):
+        for writer in self.writers:
+            with writer.turn:
+                assert writer.post(1, "--confirm", f"--wait={120 * SLOW}") == 0
+
     def back_up(self):
+        self.drain()  # or each backup is as old as the last, until senders keep too little
         self.office.down()
         shutil.rmtree(self.backup, ignore_errors=True)
         shutil.copytree(self.office.device.path, self.backup)
@@ -267,8 +274,7 @@ class Fleet:
             self.wait_for_progress(tasks)
 
     def check(self):
-        for writer in self.writers:
-            assert writer.post(1, "--confirm", f"--wait={120 * SLOW}") == 0
+        self.drain()
         posts = {name: read_posts(path) for name, path in self.files.items()}
         for name, lines in posts.items():
             self.counts[f"repeats in the {name}"] = len(lines) - len({post["id"] for post in lines})
