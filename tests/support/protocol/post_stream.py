@@ -32,7 +32,8 @@ def read_answer(conn):
     except client.Ended as end:
         return "reset" if end.reset else "closed"
     if body.startswith(b"{"):
-        return client.decode(body)["verdict"]
+        fields = client.decode(body)
+        return read_answer(conn) if fields["type"] == "Ping" else fields["verdict"]
     return struct.unpack(">xQQ7x", body)[::-1]
 
 

@@ -209,6 +209,17 @@ def test_a_backlog_keeps_its_order_through_failures_and_damage(net):
     assert [data for data, gap in posts.values() if gap] == [BACKLOG[351]]
 
 
+@pytest.mark.sanitize
+def test_a_handler_that_turns_slow_still_has_its_failure_reported(net):
+    net.start_seeds(1)
+    shop, office = gather(net, machine(net, "shop"), new_office(net, "gate2", "fail2"))
+    post(shop, ["a"], *CONFIRM)
+    assert shop.run("post", "readings", "b", "--machine=office", "--confirm",
+                    "--wait=2.5").returncode == 3
+    (office.directory / "gate2").unlink()
+    shop.process.wait_log("waits for office: failed")
+
+
 @pytest.mark.parametrize("excluded", ["shop", "office"])
 def test_the_removal_of_a_key_ends_a_backlog(net, excluded):
     def rekey(host):
