@@ -7,7 +7,7 @@
 #include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "engine/member/seeds.h"
-#include "peer/cmd/inspect.h"
+#include "peer/cmd/network/inspect.h"
 #include "peer/console.h"
 #include "peer/peer.h"
 #include "peer/stdio/output.h"

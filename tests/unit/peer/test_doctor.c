@@ -1,4 +1,4 @@
-#include "peer/cmd/doctor.h"
+#include "peer/cmd/doctor/doctor.h"
 
 #include "test.h"
 

@@ -1,0 +1,29 @@
+#include "peer/cmd/doctor/commands.h"
+
+#include "engine/hooks/check.h"
+#include "io/settings/places.h"
+#include "io/settings/service_user.h"
+
+#include <stdlib.h>
+
+/* systemd starts a service in / with this PATH. */
+#define SERVICE_PATH \
+	"/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+void commands_predict(const struct config *c, const char *config_path,
+		      bool absolute_only, struct buf *lines)
+{
+	/* ExecReload=, which sets MAINPID, has the service's environment. */
+	bool outside = places_is_system(config_path) && !getenv("MAINPID");
+	struct launcher l = { .same_user = service_user_is_current() };
+	struct buf path = { 0 };
+
+	buf_fmt(&path, "%s:" SERVICE_PATH, launcher_self().path);
+	if (!absolute_only && !(outside && service_changes_lookup())) {
+		l.path = buf_text(&path);
+		l.directories = ".:/";
+	}
+	/* A leading ~ has become the caller's home, not the service's. */
+	commands_check(c, &l, outside ? getenv("HOME") : NULL, lines);
+	buf_free(&path);
+}

@@ -1,0 +1,376 @@
+#include "peer/cmd/files/mirror_build.h"
+
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "io/os/tree_entries.h"
+#include "peer/cmd/files/mirror_copy.h"
+#include "peer/cmd/files/mirror_scan.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#define DIRENT_BYTES 32 /* a generous size of an entry without its name */
+
+struct build_walk {
+	struct mirror_build *build;
+	struct mirror_index rest;
+	bool repairs; /* the version is the installed one */
+	struct meter_pass pass;
+	bool has_strays; /* of another user, which could not be removed */
+};
+
+/* --- comparing --- */
+
+/* A part that is synced has this fraction of a second in its time. An edit
+ * changes that, so unchanged parts need not be read at each run. */
+static long seal_of(const struct file_ref *r)
+{
+	const uint8_t *b = r->id.b;
+
+	return 1 + (b[0] << 21 | b[1] << 13 | b[2] << 5 | b[3] >> 3);
+}
+
+static bool has_data(int fd, const uint8_t *data, size_t n)
+{
+	static uint8_t chunk[65536];
+
+	for (size_t at = 0, step; at < n; at += step) {
+		step = MIN(n - at, sizeof chunk);
+		if (read(fd, chunk, step) != (ssize_t)step ||
+		    memcmp(chunk, data + at, step) != 0)
+			return false;
+	}
+	return true;
+}
+
+static int create_incoming(int versions)
+{
+	return openat(versions, MIRROR_INCOMING,
+		      O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+		      MIRROR_FILE_MODE);
+}
+
+/* Returns whether a new file would have this mode. A default ACL or a mount
+ * option can override MIRROR_FILE_MODE, so only a trial tells. */
+static bool is_original_mode(struct mirror_build *b, mode_t mode)
+{
+	struct stat st;
+	int fd;
+
+	if (mode == (S_IFREG | MIRROR_FILE_MODE))
+		return true;
+	if (b->file_mode == 0 && (fd = create_incoming(b->versions)) >= 0) {
+		b->file_mode = fstat(fd, &st) == 0 ? st.st_mode : 0;
+		files_close(fd);
+		(void)unlinkat(b->versions, MIRROR_INCOMING, 0);
+	}
+	return mode == b->file_mode;
+}
+
+/* The folder may be -1. */
+static bool has_file(struct mirror_build *b, int folder,
+		     const struct mirror_entry *e)
+{
+	int fd = folder >= 0 ? openat(folder, e->name, TREE_READ) : -1;
+	struct file_ref ref = e->ref;
+	struct stat st;
+	bool same = fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) &&
+		    (uint64_t)st.st_size == ref.size &&
+		    is_original_mode(b, st.st_mode);
+
+	if (same && e->type == MIRROR_SMALL)
+		same = has_data(fd, e->data, (size_t)ref.size);
+	else if (same && st.st_mtim.tv_nsec != seal_of(&ref))
+		same = mirror_identify(fd, &ref, NULL) &&
+		       digest_equal(ref.id, e->ref.id);
+	files_close(fd);
+	return same;
+}
+
+/* --- room --- */
+
+struct build_needs {
+	struct mirror_build *build;
+	struct mirror_index rest;
+	uint64_t block;
+	uint64_t content, bytes, inodes; /* `content` includes existing files */
+};
+
+/* Adds up the entries that neither folder has, and closes both. */
+static void count(struct build_needs *n, int to, int old)
+{
+	struct mirror_entry e;
+
+	if (to < 0) {
+		n->bytes += n->block;
+		n->inodes++;
+	}
+	while (mirror_next(&n->rest, &e) && e.type != MIRROR_END) {
+		n->bytes += to < 0 ? DIRENT_BYTES + strlen(e.name) : 0;
+		n->content += e.ref.size;
+		if (e.type == MIRROR_FOLDER) {
+			count(n, tree_open(to, e.name), tree_open(old, e.name));
+		} else if (!has_file(n->build, to, &e) &&
+			   !has_file(n->build, old, &e)) {
+			n->bytes += howmany(e.ref.size, n->block) * n->block;
+			n->inodes++;
+		}
+	}
+	files_close(to);
+	files_close(old);
+}
+
+/* Some file systems report no totals, because they have no such limit. */
+static bool fits(uint64_t needed, uint64_t free, uint64_t total)
+{
+	return total == 0 || needed <= free - free / 10;
+}
+
+static uint64_t free_bytes(const struct statvfs *disk)
+{
+	return (uint64_t)disk->f_bavail * disk->f_frsize;
+}
+
+static bool bytes_fit(const struct build_needs *n, const struct statvfs *disk)
+{
+	return fits(n->bytes, free_bytes(disk), disk->f_blocks);
+}
+
+static bool inodes_fit(const struct build_needs *n, const struct statvfs *disk)
+{
+	return fits(n->inodes, disk->f_favail, disk->f_files);
+}
+
+static bool check_needs(const struct build_needs *n, const struct statvfs *disk)
+{
+	struct buf *why = &n->build->why;
+
+	if (!bytes_fit(n, disk))
+		buf_fmt(why, "not enough space: the version needs %s of %s",
+			size_text(n->bytes).s, size_text(free_bytes(disk)).s);
+	else if (!inodes_fit(n, disk))
+		buf_fmt(why, "not enough inodes: the version needs %llu of %llu",
+			(unsigned long long)n->inodes,
+			(unsigned long long)disk->f_favail);
+	else
+		return true;
+	buf_str(why, " free, and must leave a tenth; make room");
+	errno = ENOSPC;
+	return false;
+}
+
+/* Returns whether the version leaves a tenth of the free room. It compares
+ * files only if a whole copy would not. copied: bytes in unfinished copies. */
+static bool has_room(struct mirror_build *b, uint64_t copied, uint64_t *content)
+{
+	struct build_needs none = { b, .rest = b->index }, n;
+	struct statvfs disk;
+
+	if (fstatvfs(b->versions, &disk) != 0)
+		return false;
+	none.block = MIN(MAX(disk.f_frsize, 512), 4096); /* ZFS reports 128K */
+	n = none;
+	count(&n, -1, -1);
+	*content = n.content;
+	if (bytes_fit(&n, &disk) && inodes_fit(&n, &disk))
+		return true;
+	n = none;
+	count(&n, tree_open(b->versions, b->new),
+	      tree_open(b->versions, b->old));
+	n.bytes -= MIN(n.bytes, copied);
+	if (!bytes_fit(&n, &disk)) {
+		file_make_room(b->call, &disk, n.bytes + n.bytes / 9);
+		if (fstatvfs(b->versions, &disk) != 0)
+			return false;
+	}
+	return check_needs(&n, &disk);
+}
+
+/* --- writing --- */
+
+/* Opens a folder, after making it in place of anything else. */
+static int place_folder(int parent, const char *name)
+{
+	int fd = tree_open(parent, name);
+
+	if (fd >= 0 || (errno != ENOENT && errno != ENOTDIR && errno != ELOOP))
+		return fd;
+	if (!tree_erase(parent, name) || mkdirat(parent, name, 0755) != 0)
+		return -1;
+	return tree_open(parent, name);
+}
+
+/* Makes a file later than the one that it replaces, if there is one. Caches
+ * compare whole seconds; the fraction stays, because it may be a seal. */
+static bool postdate(int folder, const char *name, const struct stat *replaced)
+{
+	struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
+	time_t now = time(NULL);
+	struct stat st;
+
+	if (replaced == NULL)
+		return true;
+	if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) != 0)
+		return false;
+	if (st.st_ino == replaced->st_ino || st.st_mtime > replaced->st_mtime)
+		return true;
+	times[1].tv_sec = MAX(now, replaced->st_mtime + 1);
+	times[1].tv_nsec = st.st_mtim.tv_nsec;
+	return utimensat(folder, name, times, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+/* Makes a sealed copy of the part as MIRROR_INCOMING. */
+static bool write_part(struct build_walk *w, const struct file_ref *ref)
+{
+	struct timespec times[2] = { { .tv_nsec = UTIME_OMIT },
+				     { .tv_sec = time(NULL),
+				       .tv_nsec = seal_of(ref) } };
+	struct mirror_build *b = w->build;
+	char name[DIGEST_HEX + 1];
+	int content, copies;
+	bool good;
+
+	b->call->part = ref;
+	b->result = file_fetch(b->call, &content);
+	b->call->part = NULL;
+	if (content < 0)
+		return false;
+	digest_format(&ref->id, name);
+	copies = place_folder(b->versions, MIRROR_COPIES);
+	good = copies >= 0 &&
+	       mirror_copy(copies, name, content, ref->size, w->pass) &&
+	       utimensat(copies, name, times, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       renameat(copies, name, b->versions, MIRROR_INCOMING) == 0;
+	files_close(copies);
+	files_close(content);
+	return good;
+}
+
+static bool write_small(struct build_walk *w, const struct mirror_entry *e)
+{
+	int fd = create_incoming(w->build->versions);
+	bool good;
+
+	if (fd < 0)
+		return false;
+	good = files_write_all(fd, (const char *)e->data,
+			       (size_t)e->ref.size) &&
+	       (!w->repairs || files_sync(fd));
+	return close(fd) == 0 && good;
+}
+
+static bool write_file(struct build_walk *w, int to,
+		       const struct mirror_entry *e,
+		       const struct stat *replaced)
+{
+	int versions = w->build->versions;
+	bool good = e->type == MIRROR_PART ? write_part(w, &e->ref)
+					   : write_small(w, e);
+
+	if (!good)
+		return false;
+	/* Some mounts cannot set times. */
+	(void)postdate(versions, MIRROR_INCOMING, replaced);
+	good = renameat(versions, MIRROR_INCOMING, to, e->name) == 0;
+	if (!good && errno == EISDIR)
+		good = tree_erase(to, e->name) &&
+		       renameat(versions, MIRROR_INCOMING, to, e->name) == 0;
+	return good && (!w->repairs || files_sync(to));
+}
+
+static bool place_file(struct build_walk *w, int to, int old,
+		       const struct mirror_entry *e)
+{
+	int installed = w->repairs ? to : old;
+	struct stat st, *replaced = NULL;
+
+	if (fstatat(installed, e->name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		replaced = &st;
+	if (has_file(w->build, to, e) && postdate(to, e->name, replaced))
+		return true;
+	if (has_file(w->build, old, e) && tree_erase(to, e->name) &&
+	    linkat(old, e->name, to, e->name, 0) == 0)
+		return true;
+	return write_file(w, to, e, replaced);
+}
+
+/* Another user's cache must not block the return to its version. In the draft,
+ * the entry may belong to another version, so it must go. */
+static bool erase_stray(struct build_walk *w, int folder, const char *name)
+{
+	if (tree_erase(folder, name))
+		return true;
+	if (errno != EACCES && errno != EPERM)
+		return false;
+	w->has_strays = true;
+	return strcmp(w->build->new, MIRROR_DRAFT) != 0;
+}
+
+/* Removes the listed entries that precede this one of the index. */
+static bool erase_strays(struct build_walk *w, int folder,
+			 const struct buf *names, size_t *next,
+			 const struct mirror_entry *e)
+{
+	for (const char *n; (n = tree_name_at(names, *next)) != NULL; ++*next) {
+		int order = e->type == MIRROR_END ? -1 : strcmp(n, e->name);
+
+		if (order > 0)
+			break;
+		if (order < 0 && !erase_stray(w, folder, n))
+			return false;
+	}
+	return true;
+}
+
+/* Fills a folder, and closes `old`, which is the installed version's or -1. */
+static bool fill(struct build_walk *w, int parent, const char *name, int old)
+{
+	struct buf names = { 0 }, *path = &w->build->path;
+	int to = place_folder(parent, name);
+	bool good = to >= 0 && (w->repairs || tree_list(to, &names));
+	size_t length = path->len, next = 0;
+
+	for (struct mirror_entry e; good;) {
+		path->len = length;
+		errno = EIO;
+		good = mirror_next(&w->rest, &e) &&
+		       erase_strays(w, to, &names, &next, &e);
+		if (!good || e.type == MIRROR_END)
+			break;
+		buf_fmt(path, "/%s", e.name);
+		good = e.type == MIRROR_FOLDER
+			       ? fill(w, to, e.name, tree_open(old, e.name))
+			       : place_file(w, to, old, &e);
+		if (good)
+			meter_advance(&w->pass, e.ref.size);
+	}
+	tree_list_free(&names);
+	files_close(to);
+	files_close(old);
+	return good;
+}
+
+bool mirror_build(struct mirror_build *b)
+{
+	struct build_walk w = { b, b->index, strcmp(b->old, b->new) == 0,
+				.pass.stage = FILE_COPYING };
+	uint64_t copied = mirror_prune_copies(b->versions, b->index.parts);
+	bool good;
+
+	b->call->ctx = &w.pass;
+	good = has_room(b, copied, &w.pass.total) &&
+	       fill(&w, b->versions, b->new,
+		    w.repairs ? -1 : tree_open(b->versions, b->old));
+	b->call->ctx = NULL;
+	if (good && w.has_strays) {
+		meter_erase();
+		complain("peer: warning: this version keeps the files that "
+			 "another user has added to it\n");
+	}
+	return good;
+}

@@ -1,0 +1,116 @@
+#include "peer/cmd/files/mirror_copy.h"
+
+#include "io/os/files.h"
+#include "io/os/tree_entries.h"
+
+#include <errno.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define CHUNK_BYTES 65536
+/* A copy is synced before it grows past each multiple of this, so a power cut
+ * can damage only its last segment. Another size needs another MIRROR_COPIES.
+ */
+#define SEGMENT_BYTES (16 << 20)
+
+/* Opens a copy for writing, although it has its final, read-only mode. */
+static int reopen(int copies, const char *name)
+{
+	int reader = openat(copies, name, TREE_READ), fd = -1;
+	struct stat st;
+
+	if (reader < 0)
+		return -1;
+	if (fstat(reader, &st) == 0) {
+		/* Some mounts have fixed modes. */
+		(void)fchmod(reader, st.st_mode | S_IWUSR);
+		fd = openat(copies, name, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+		(void)fchmod(reader, st.st_mode & ~(mode_t)S_IWUSR);
+	}
+	files_close(reader);
+	return fd;
+}
+
+static int open_copy(int copies, const char *name)
+{
+	int fd = reopen(copies, name);
+
+	if (fd >= 0 || !tree_erase(copies, name))
+		return fd;
+	return openat(copies, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
+		      MIRROR_FILE_MODE);
+}
+
+static bool read_chunk(int fd, char *chunk, size_t n, off_t at)
+{
+	errno = EIO; /* for a short read */
+	return pread(fd, chunk, n, at) == (ssize_t)n;
+}
+
+/* Returns the length of the whole chunks that need not be written again. */
+static off_t intact_length(int fd, int content, off_t size)
+{
+	static char found[CHUNK_BYTES], wanted[CHUNK_BYTES];
+	off_t end = lseek(fd, 0, SEEK_END);
+	off_t at = (MIN(end, size) - 1) / SEGMENT_BYTES * SEGMENT_BYTES;
+
+	/* The cache may have pages that the disk has failed to write. */
+	(void)posix_fadvise(fd, at, 0, POSIX_FADV_DONTNEED);
+	while (read_chunk(fd, found, CHUNK_BYTES, at) &&
+	       read_chunk(content, wanted, CHUNK_BYTES, at) &&
+	       memcmp(found, wanted, CHUNK_BYTES) == 0)
+		at += CHUNK_BYTES;
+	return at;
+}
+
+static bool copy_rest(int fd, int content, off_t size, struct meter_pass *pass)
+{
+	static char chunk[CHUNK_BYTES];
+	off_t at = intact_length(fd, content, size);
+
+	if (lseek(fd, at, SEEK_SET) != at)
+		return false;
+	meter_advance(pass, (uint64_t)at);
+	for (; at < size; at += CHUNK_BYTES) {
+		size_t n = (size_t)MIN(size - at, CHUNK_BYTES);
+
+		if (at > 0 && at % SEGMENT_BYTES == 0 && !files_sync(fd))
+			return false;
+		if (!read_chunk(content, chunk, n, at) ||
+		    !files_write_all(fd, chunk, n))
+			return false;
+		meter_advance(pass, n);
+	}
+	return ftruncate(fd, size) == 0 && files_sync(fd);
+}
+
+bool mirror_copy(int copies, const char *name, int content, uint64_t size,
+		 struct meter_pass pass)
+{
+	int fd = open_copy(copies, name);
+	bool good = fd >= 0 && copy_rest(fd, content, (off_t)size, &pass);
+
+	files_close(fd);
+	return good;
+}
+
+uint64_t mirror_prune_copies(int versions, struct bytes parts)
+{
+	int copies = tree_open(versions, MIRROR_COPIES);
+	struct buf names = { 0 };
+	uint64_t bytes = 0;
+	const char *name;
+	struct stat st;
+
+	(void)tree_list(copies, &names);
+	for (size_t i = 0; (name = tree_name_at(&names, i)) != NULL; i++) {
+		if (memmem(parts.at, parts.n, name, strlen(name)) == NULL)
+			(void)tree_erase(copies, name);
+		else if (fstatat(copies, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+			bytes += (uint64_t)st.st_size;
+	}
+	tree_list_free(&names);
+	files_close(copies);
+	return bytes;
+}

@@ -1,0 +1,133 @@
+#include "peer/cmd/network/list.h"
+
+#include "io/os/complain.h"
+#include "io/os/thread.h"
+#include "io/transport/seed_talk.h"
+
+#include <errno.h>
+#include <string.h>
+
+/* One for each seed. */
+struct question {
+	const struct config *config;
+	const struct config_seed *seed;
+	struct asker as;
+	struct seed_answer *answer;
+	pthread_t thread;
+	bool started;
+};
+
+static void *ask(void *arg)
+{
+	const struct question *q = arg;
+	struct seed_answer *a = q->answer;
+	struct message m = { .type = MSG_GET_PEER_LIST,
+			     .get_peer_list = {
+				     .want = WANT_LIST_MAX,
+				     .relays = q->as.greeting->keys != NULL } };
+
+	a->e = seed_talk(q->seed, &q->as, &m, MSG_PEER_LIST, NULL,
+			 q->config->overlay.seed_timeout_ms, &a->reply,
+			 &a->who);
+	a->error = errno;
+	return NULL;
+}
+
+void list_ask_seeds(const struct config *c, const struct greeting *g,
+		    const struct addr *from, struct seed_answer *v)
+{
+	struct question q[CONFIG_SEEDS_MAX];
+
+	for (size_t i = 0; i < c->seed_count; i++) {
+		v[i] = (struct seed_answer){ 0 };
+		q[i] = (struct question){ .config = c,
+					  .seed = &c->seeds[i],
+					  .as = { .greeting = g, .from = from },
+					  .answer = &v[i] };
+		q[i].started = thread_start(&q[i].thread, ask, &q[i], "list") ==
+			       ERR_OK;
+	}
+	for (size_t i = 0; i < c->seed_count; i++) {
+		if (q[i].started)
+			thread_join(q[i].thread);
+		else
+			ask(&q[i]);
+	}
+}
+
+static void print_list_json(struct buf *b, const struct config_seed *seed,
+			    const struct addr *who,
+			    const struct msg_peer_list *list)
+{
+	buf_json_after(b, "{\"seed\":", seed->name);
+	buf_str(b, ",\"address\":\"");
+	if (addr_is_none(who))
+		buf_str(b, hostport_text(seed->host, seed->port).s);
+	else
+		buf_str(b, addr_text(who).s);
+	buf_fmt(b, "\",\"up\":%s,\"count\":%llu,\"peers\":[",
+		list != NULL ? "true" : "false",
+		list != NULL ? (unsigned long long)list->count : 0ULL);
+	for (size_t i = 0; list != NULL && i < list->peers.n; i++)
+		buf_fmt(b, "%s\"%s\"", i > 0 ? "," : "",
+			addr_text(&list->peers.v[i]).s);
+	buf_str(b, "]}\n");
+}
+
+static void print_list_text(struct buf *b, const struct config_seed *seed,
+			    const struct addr *who,
+			    const struct msg_peer_list *list, const char *why)
+{
+	if (list == NULL) {
+		buf_fmt(b, "%s %s: down (%s)\n", seed->name,
+			hostport_text(seed->host, seed->port).s, why);
+		return;
+	}
+	buf_fmt(b, "%s %s: %llu peers", seed->name, addr_text(who).s,
+		(unsigned long long)list->count);
+	if (list->peers.n < list->count)
+		buf_fmt(b, ", %zu of them:", list->peers.n);
+	buf_char(b, '\n');
+	for (size_t i = 0; i < list->peers.n; i++)
+		buf_fmt(b, "  %s\n", addr_text(&list->peers.v[i]).s);
+}
+
+int list_format(const struct config *c, struct keys *keys, bool json,
+		struct buf *b, struct buf *notice)
+{
+	const struct greeting g = { keys, .role = CHANNEL_TO_SEED };
+	struct seed_answer v[CONFIG_SEEDS_MAX];
+	struct addr anywhere = { 0 };
+	bool any = false;
+
+	list_ask_seeds(c, &g, &anywhere, v);
+	for (size_t i = 0; i < c->seed_count; i++) {
+		const struct msg_peer_list *l =
+			v[i].e == ERR_OK ? &v[i].reply.peer_list : NULL;
+
+		if (json)
+			print_list_json(b, &c->seeds[i], &v[i].who, l);
+		else
+			print_list_text(b, &c->seeds[i], &v[i].who, l,
+					v[i].e == ERR_SYSTEM
+						? strerror(v[i].error)
+						: err_text(v[i].e));
+		if (l != NULL && l->incomplete)
+			buf_fmt(notice,
+				"%sthe list of seed %s may be incomplete: "
+				"it has just started",
+				notice->len > 0 ? "; " : "", c->seeds[i].name);
+		any |= l != NULL;
+		message_clear(&v[i].reply);
+	}
+	return any ? EXIT_DONE : EXIT_UNREACHABLE;
+}
+
+int list_command(const struct options *o, struct keys *keys, struct buf *b)
+{
+	struct buf notice = { 0 };
+	int status = list_format(&o->config, keys, o->json, b, &notice);
+
+	complain_lines("peer", &notice);
+	return status;
+}

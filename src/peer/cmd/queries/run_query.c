@@ -1,0 +1,334 @@
+#include "peer/cmd/queries/run_query.h"
+
+#include "engine/client/attach.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "engine/member/answer/query.h"
+#include "peer/cmd/queries/query.h"
+#include "engine/query/round.h"
+#include "engine/roster/census.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define PIPED_MS 50 /* for the writer of a pipe that has just started */
+#define PING_MS 10000
+#define PAUSE_FIRST_MS 125 /* between pings */
+#define PAUSE_MAX_MS 15000
+
+/* --- one group at a time --- */
+
+struct batches {
+	const struct options *options;
+	struct request *request;
+	struct sheet plan; /* the members at the start */
+	struct tally tally;
+	bool stopped;
+	size_t cut_off; /* members that restarted before they answered */
+	struct buf lines, summary;
+};
+
+static void report_rows(struct batches *b, struct sheet *s)
+{
+	char text[80];
+
+	for (size_t i = 0; i < s->count; i++) {
+		const struct sheet_row *r = &s->rows[i];
+
+		tally_add(&b->tally, b->request, r->outcome);
+		b->stopped |= request_weigh(b->request, r->outcome) ==
+			      STANDING_FAILURE;
+	}
+	sheet_print(s, &b->plan, b->request, true, &b->lines);
+	(void)snprintf(text, sizeof text, ROUND_PROGRESS " ",
+		       b->plan.count - b->tally.asked - b->tally.skipped,
+		       b->plan.count);
+	query_progress(&b->lines, text);
+}
+
+static void set_outcome(struct sheet_row *r, enum outcome outcome)
+{
+	if (r->outcome == outcome)
+		return;
+	r->outcome = outcome;
+	free(r->line);
+	r->line = NULL;
+}
+
+/* Pings the members of the rows that are not settled, at any address. */
+static void ping_open(const struct batches *b, const struct sheet *s,
+		      struct sheet *pings)
+{
+	static struct options brief;
+	struct request q = { .name = CONFIG_QUERY_PING };
+	struct buf group = { 0 }, names = { 0 };
+
+	sheet_group_open(s, &group);
+	for (size_t i = 0, named = 0; i < s->count; i++)
+		if (!s->rows[i].settled)
+			census_add_member(&names, &named, "waiting for ",
+					  &s->rows[i].member);
+	query_show(buf_said(&names));
+	brief = *b->options;
+	brief.wait_ms = PING_MS;
+	brief.all = brief.all && attach_probe(options_profile(&brief),
+					      &(struct attach){ 0 });
+	brief.no_cancel = false;
+	query_describe(&brief, &q);
+	q.selection = (struct selection){ "", "" }; /* tags may change */
+	q.group = buf_said(&group);
+	(void)query_round(&brief, &q, pings);
+	buf_free(&group);
+	buf_free(&names);
+}
+
+/* Sleeps before the next ping, for half of the wait so far. */
+static void back_off(int64_t begun_ms, int64_t end_ms)
+{
+	int ms = PAUSE_FIRST_MS + (int)(clock_ms() - begun_ms) / 2;
+
+	ms = clock_sooner(ms, PAUSE_MAX_MS);
+	(void)poll(NULL, 0, clock_sooner(ms, clock_left(end_ms)));
+}
+
+/* Waits until the group is listed: a seed may have restarted with the last one.
+ * Also notes daemons that share a name with its members. */
+static void await_listing(const struct batches *b, struct sheet *group)
+{
+	int64_t begun_ms = clock_ms(), end_ms = begun_ms + b->options->wait_ms;
+
+	for (bool listed;; back_off(begun_ms, end_ms)) {
+		struct sheet pings = { 0 };
+
+		ping_open(b, group, &pings);
+		for (size_t i = 0; i < pings.count; i++)
+			for (size_t k = 0;
+			     pings.rows[i].twin && k < group->count; k++)
+				group->rows[k].twin |=
+					snapshot_by_name(&pings.rows[i],
+							 &group->rows[k]) == 0;
+		listed = pings.count >= group->count;
+		sheet_free(&pings);
+		if (listed || clock_ms() >= end_ms)
+			return;
+	}
+}
+
+/* Waits until the members are back as new runs. A restart may have cut off the
+ * answer, so `disconnected` can still become a success. */
+static void await_restarts(struct batches *b, struct sheet *s)
+{
+	int64_t begun_ms = clock_ms(), end_ms = b->request->deadline_ms;
+	size_t open = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		r->settled = r->outcome != OUTCOME_OK &&
+			     r->outcome != OUTCOME_DISCONNECTED;
+		open += !r->settled;
+	}
+	while (open > 0) {
+		struct sheet pings = { 0 };
+
+		back_off(begun_ms, end_ms);
+		ping_open(b, s, &pings);
+		for (size_t i = 0; i < s->count; i++) {
+			struct sheet_row *r = &s->rows[i];
+			enum outcome now = sheet_judge_restart(&pings, r);
+
+			if (r->settled ||
+			    (now != OUTCOME_OK && clock_ms() < end_ms))
+				continue;
+			b->cut_off +=
+				now == OUTCOME_OK && r->outcome != OUTCOME_OK;
+			set_outcome(r, now);
+			r->settled = true;
+			open--;
+		}
+		sheet_free(&pings);
+	}
+}
+
+/* Runs the query on those members of the plan, and reports them. own: the group
+ * is the local daemon, which may restart while it serves the request. */
+static int run_group(struct batches *b, struct sheet group, bool own)
+{
+	struct request *q = b->request;
+	struct sheet results = { 0 }, *rows = &group;
+	struct buf text = { 0 };
+	int status = EXIT_FAILED;
+	bool lost;
+
+	for (size_t i = 0; i < group.count; i++)
+		request_add_member(&text, &group.rows[i].member, false);
+	if (b->options->await_restart)
+		await_listing(b, &group);
+	q->group = buf_text(&text);
+	q->deadline_ms = clock_ms() + b->options->wait_ms;
+	if (q->group != NULL)
+		status = query_round(b->options, q, &results);
+	if (status == EXIT_DONE &&
+	    !sheet_keep_missing(&results, q, group.rows, group.count))
+		status = EXIT_FAILED;
+	lost = strstr(buf_said(&results.notes), SHEET_LOST) != NULL;
+	for (size_t i = 0; i < group.count && lost; i++)
+		set_outcome(&group.rows[i], OUTCOME_DISCONNECTED);
+	if (status == EXIT_DONE)
+		rows = &results;
+	else if (lost && own)
+		status = EXIT_DONE;
+	else
+		buf_fmt(&b->summary, "%s; ", buf_said(&results.notes));
+	if (status == EXIT_DONE && b->options->await_restart)
+		await_restarts(b, rows);
+	report_rows(b, rows);
+	sheet_free(&results);
+	buf_free(&text);
+	return status;
+}
+
+/* Moves rows to the front, and returns their number: those that are not to be
+ * started, and with `last` all that have another address. */
+static size_t put_first(struct sheet *s, const struct addr *last)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row row = s->rows[i];
+
+		if (row.outcome == OUTCOME_NOT_STARTED &&
+		    (last == NULL || addr_equal(&row.member.id.addr, last)))
+			continue;
+		memmove(s->rows + n + 1, s->rows + n, (i - n) * sizeof row);
+		s->rows[n++] = row;
+	}
+	return n;
+}
+
+/* Runs the plan. A restart of this machine may end the command or its daemon,
+ * so it comes last, and alone. */
+static int run_groups(struct batches *b)
+{
+	const struct options *o = b->options;
+	struct sheet *plan = &b->plan;
+	struct attach own = { 0 };
+	bool has_own =
+		o->await_restart && attach_probe(options_profile(o), &own);
+	size_t done = put_first(plan, NULL);
+	size_t others =
+		has_own ? put_first(plan, &own.daemon.addr) : plan->count;
+	int status = EXIT_DONE;
+
+	report_rows(b, &(struct sheet){ plan->rows, .count = done });
+	b->stopped = false; /* they were absent from the start */
+	while (done < plan->count) {
+		struct sheet group = { plan->rows + done,
+				       .count = done < others ? others - done
+							      : 1 };
+
+		if (o->batch > 0 && group.count > o->batch)
+			group.count = (size_t)o->batch;
+		done += group.count;
+		if (b->stopped)
+			report_rows(b, &group);
+		else
+			status = run_group(b, group, done > others);
+	}
+	return status;
+}
+
+static int run_batches(struct batches *b)
+{
+	struct request *q = b->request;
+	struct sheet *plan = &b->plan;
+	int status;
+
+	q->lists = true;
+	status = query_round(b->options, q, plan);
+	q->lists = false;
+	if (status != EXIT_DONE) {
+		buf_str(&b->summary, buf_said(&plan->notes));
+		return status;
+	}
+	status = run_groups(b);
+	tally_text(&b->tally, q, "succeeded", &b->summary);
+	if (b->cut_off > 0)
+		buf_fmt(&b->summary,
+			"; warning: %zu restarted before the program had ended",
+			b->cut_off);
+	buf_str(&b->summary, buf_said(&plan->notes));
+	if (status == EXIT_DONE &&
+	    !request_is_met(q, b->tally.asked, b->tally.ok, plan->partial))
+		status = EXIT_FAILED;
+	return status;
+}
+
+/* --- the command --- */
+
+static int ask_in_batches(const struct options *o, struct request *q)
+{
+	struct batches b = { .options = o, .request = q };
+	int status;
+
+	query_describe(o, q);
+	status = run_batches(&b);
+	sheet_free(&b.plan);
+	return query_finish(status, &b.lines, &b.summary);
+}
+
+/* Returns the reason for a failure, or NULL. */
+static const char *read_data(const struct options *o, struct buf *data)
+{
+	if (o->file != NULL) {
+		if (files_read_path(o->file, QUERY_DATA_MAX, data) ==
+		    ERR_SYSTEM)
+			return strerror(errno);
+	} else if (o->message_count > 0) {
+		buf_str(data, o->messages[0]);
+	}
+	return data->len > QUERY_DATA_MAX ? "at most 65536 bytes are allowed"
+					  : NULL;
+}
+
+/* Warns if stdin has data. It does not read it, because the command may run in
+ * a shell loop that reads stdin. */
+static void warn_of_stdin(const struct options *o)
+{
+	struct pollfd in = { STDIN_FILENO, POLLIN, 0 };
+	int bytes = 0;
+
+	if (o->file == NULL && o->message_count == 0 && !isatty(in.fd) &&
+	    poll(&in, 1, PIPED_MS) > 0 && ioctl(in.fd, FIONREAD, &bytes) == 0 &&
+	    bytes > 0)
+		complain(
+			"peer: warning: the data on stdin is not passed to the "
+			"query; add --file - for that, or </dev/null\n");
+}
+
+int command_query(struct options *o)
+{
+	struct buf data = { 0 }, text = { 0 };
+	const char *why = read_data(o, &data);
+	struct request q = { .name = o->query,
+			     .data = query_encode(&data, &text) };
+	int status = EXIT_FAILED;
+
+	if (data.failed || text.failed)
+		why = err_text(ERR_NOMEM);
+	warn_of_stdin(o);
+	if (why == NULL)
+		status = o->batch > 0 || o->await_restart
+				 ? ask_in_batches(o, &q)
+				 : query_ask(o, &q);
+	else
+		complain("peer: the data of the query: %s\n", why);
+	buf_free(&data);
+	buf_free(&text);
+	return status;
+}
