@@ -91,4 +91,7 @@ def test_rate_of_30_machines_leaves_no_backlog(net, database):
         if second % 4 == 0:
             backlogs.append(30 * second - rows(database))
     print(f"\nposts on their way, every 4 s: {backlogs}")
+    for pipe in pipes:
+        pipe.popen.stdin.close()
+    assert [pipe.wait() for pipe in pipes] == [0] * 30
     assert min(backlogs[-2:]) <= 30 * 6  # a pipe gathers for 1 s, and a queue for 4 s
