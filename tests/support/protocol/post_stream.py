@@ -64,6 +64,7 @@ class FakeOffice(contextlib.ExitStack):
     def __init__(self, address):
         super().__init__()
         self.address = address
+        self.refuses = False
         self.streams = queue.Queue()
         self.listener = self.enter_context(socket.create_server(client.split_address(address)))
         self.callback(self.listener.shutdown, socket.SHUT_RDWR)
@@ -78,7 +79,7 @@ class FakeOffice(contextlib.ExitStack):
 
     def _greet(self, conn):
         request = conn.recv().fields
-        if not request.get("posts"):
+        if self.refuses or not request.get("posts"):
             conn.close()
             return
         send(conn, {"type": "Liveliness Reply", "nonce": request["nonce"], "address": self.address,

@@ -79,6 +79,18 @@ def test_a_batch_sent_ahead_counts_only_behind_a_handled_one(net):
     assert collected(office) == list("abc")
 
 
+@pytest.mark.sanitize
+def test_a_handler_that_turns_slow_causes_a_ping(net):
+    net.start_seeds(1)
+    office, = gather(net, new_office(net, "gate2"))
+    with open_stream(office) as conn:
+        send(conn, batch(1, 0, b"a"), batch(1, 1, b"b"))
+        assert read_answer(conn) == (1, 1)
+        assert conn.recv()["type"] == "Ping"
+        (office.directory / "gate2").unlink()
+        assert read_answer(conn) == (1, 2)
+
+
 def test_an_early_repeat_shows_no_hang(net):
     def repeat():
         with open_stream(office) as conn:
@@ -144,7 +156,7 @@ def test_a_backlog_continues_quietly_after_a_reset_or_a_partial_mark(backlog):
     conn = office.accept()
     repeated = answer_until_ahead(conn)
     assert repeated.after >= unanswered.after
-    send(conn, repeated.marks[0])
+    send(conn, repeated.marks[0], read_batch(conn).marks[-1])  # the second does not count
     conn, handled = office.accept(), repeated.after + 1
     while handled < len(BACKLOG):
         got = read_batch(conn)
@@ -171,6 +183,30 @@ def test_the_last_answer_before_a_reset_gives_the_reason(backlog, answer, troubl
     retry = read_batch(office.accept())
     assert (retry.after, len(retry.marks)) == (handled.after + len(handled.marks), 1)
     shop.process.wait_log(f"waits for office: .*{trouble}")
+
+
+def test_after_a_ping_a_batch_is_not_repeated_before_its_timeout(net):
+    net.start_seeds(1)
+    shop = machine(net, "shop")
+    skip = movable_clock(shop)
+    shop, office = gather(net, shop, machine(net, "office"))
+    switch_off(net, office)
+    post(shop, BACKLOG[:2])
+    shop.down()
+    shop.process.log_path.unlink()
+    with FakeOffice(office.listen) as fake:
+        shop.up()
+        conn = fake.accept()
+        send(conn, read_batch(conn).marks[-1])
+        read_batch(conn)
+        fake.refuses = True
+        send(conn, {"type": "Ping", "n": 0})
+        for seconds in 0, 30:  # the first pause lets it read the Ping
+            skip(seconds)
+            with pytest.raises(TimeoutError):
+                conn.recv(0.5)
+        wait_until(lambda: skip(20) or "waits for" in shop.process.log_text())
+        assert "waits for office: timeout" in shop.process.log_text()
 
 
 def test_marks_for_a_lost_file_confirm_nothing_in_the_next(backlog):
@@ -207,17 +243,6 @@ def test_a_backlog_keeps_its_order_through_failures_and_damage(net):
                                                   collected(office, "after_gap"))))
     assert [data for data, _ in posts.values()] == BACKLOG[:350] + BACKLOG[351:]
     assert [data for data, gap in posts.values() if gap] == [BACKLOG[351]]
-
-
-@pytest.mark.sanitize
-def test_a_handler_that_turns_slow_still_has_its_failure_reported(net):
-    net.start_seeds(1)
-    shop, office = gather(net, machine(net, "shop"), new_office(net, "gate2", "fail2"))
-    post(shop, ["a"], *CONFIRM)
-    assert shop.run("post", "readings", "b", "--machine=office", "--confirm",
-                    "--wait=2.5").returncode == 3
-    (office.directory / "gate2").unlink()
-    shop.process.wait_log("waits for office: failed")
 
 
 @pytest.mark.parametrize("excluded", ["shop", "office"])
