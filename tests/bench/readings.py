@@ -158,7 +158,7 @@ class Source(Mirror):
 
 DAILY = Posts, Metered, MeteredCompressed
 # By system, pause and figure.
-DAILY_BARS = {(Posts, 1, "line"): Bar("value", "<=", 115, 80),
+DAILY_BARS = {(Posts, 1, "line"): Bar("value", "<=", 65, 55),
               (Posts, 1, "disk"): Bar("value", "<=", 2000, 1200)}
 BACKLOG_BARS = {Posts: Bar("ratio", "<=", 1.0, 0.8), Compressed: Bar("ratio", "<=", 0.6, 0.3)}
 
