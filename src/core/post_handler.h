@@ -1,4 +1,4 @@
-/* What a collector remembers of one handler: which batches must let others go
+/* A collector's state for one handler: which batches must let others go
  * first, and what doctor reports (docs/posts.md). Pure. */
 #ifndef CORE_POST_HANDLER_H
 #define CORE_POST_HANDLER_H

@@ -28,7 +28,7 @@ struct post_window {
 	struct post_flight flights[POST_FLIGHTS_MAX];
 };
 
-/* What an answer shows about the line. */
+/* The delays that one answer has measured. */
 struct post_trip {
 	int64_t took_ms, rtt_ms;
 	int64_t queued_ms; /* as TCP sees it, which excludes the handler */
