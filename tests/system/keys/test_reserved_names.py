@@ -9,7 +9,7 @@ import pytest
 from api_host import ApiHost
 from exclusion import Site, next_second
 from machine_helpers import gather, is_listed, machine, ping, switch_off
-from net import BIN, freeze, wait_until
+from net import BIN, SLOW, freeze, wait_until
 from post_batches import collected
 from reserved import (CONFIRM, HANDLERS, STRANGER, ask_price, line_of, new_office, post, reserve,
                       start_keyed_seed, wait_trouble)
@@ -60,8 +60,9 @@ def test_a_namesake_gets_nothing_while_the_machine_is_up_frozen_or_off(net, pair
     wait_trouble(shop, "this office has another identity")
     assert line_of(twin).split()[1] not in shop.ask("to", "posts")[0]["trouble"]
     assert ask_price(shop) == REFUSED and call(shop) == ["refused"]
-    assert net.run(*shop.prefix, sys.executable, "-Bc", PROGRAM,
-                   env={"PYTHONPATH": str(BIN / "lib")}).stdout == b"refused\n"
+    if SLOW == 1:  # Python cannot load a library with a sanitizer
+        assert net.run(*shop.prefix, sys.executable, "-Bc", PROGRAM,
+                       env={"PYTHONPATH": str(BIN / "lib")}).stdout == b"refused\n"
     office.up()
     post(shop, "d", *CONFIRM)
     assert collected(office) == list("abcd") and got_nothing(twin)
