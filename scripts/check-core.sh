@@ -43,10 +43,19 @@ foreign() {
 	esac
 }
 
+# imports: reads the output of nm -AP, and prints "OBJECT SYMBOL" for each symbol that
+# none of the objects defines.
+imports() {
+	awk '{ sub(/:$/, "", $1); sub(/@.*/, "", $2) }
+	$3 ~ /^[TDBRVWC]$/ { defined[$2] }
+	$3 ~ /^[Uvw]$/ { wanted[$1 " " $2] = $2 }
+	END { for (pair in wanted) if (!(wanted[pair] in defined)) print pair }' | sort
+}
+
 # check BUILD SOURCE: prints every breach. Objects whose source is gone do not
 # count, sources without an object do.
 check() {
-	local build=$1 source=$2 file object own pattern symbols symbol bad=0
+	local build=$1 source=$2 file object symbols symbol bad=0
 	local objects=()
 	for file in "$source"/{base,config,wire,core,core/*,core/gossip/*}/*.c; do
 		[ -e "$file" ] || continue
@@ -62,23 +71,18 @@ check() {
 		echo "check-core: no sources under $source" >&2
 		return 2
 	fi
-	if nm -P "${objects[@]/#/$build/}" |
-		grep -E '^__(asan|tsan|ubsan|msan)_' >/dev/null; then
+	# nm runs only once, because each start loads the compilers' plugins.
+	symbols=$(cd "$build" && nm -AP "${objects[@]}") || return 2
+	if grep -qE ': __(asan|tsan|ubsan|msan)_' <<<"$symbols"; then
 		echo "check-core: $build was built with a sanitizer" >&2
 		return 2
 	fi
-	own=$(nm -P "${objects[@]/#/$build/}" | awk '$2 ~ /^[TDBRVWC]$/ { print $1 }' | sort -u)
-	for object in "${objects[@]}"; do
-		# shellcheck disable=SC2086 # words on purpose
-		pattern=$(printf '%s\n' $ALLOWED "$(foreign "$object")" | grep . | paste -sd '|')
-		symbols=$(nm -P "$build/$object" | awk '$2 ~ /^[Uvw]$/ { print $1 }' |
-			sed 's/@.*//' | sort -u | comm -23 - <(echo "$own") |
-			grep -vxE "$pattern" || :)
-		[ -z "$symbols" ] || bad=1
-		for symbol in $symbols; do
+	while read -r object symbol; do
+		if [[ ! $symbol =~ ^($(foreign "$object"))$ ]]; then
 			echo "check-core: ${object%.o}.c may not use $symbol"
-		done
-	done
+			bad=1
+		fi
+	done < <(imports <<<"$symbols" | grep -vE " ($(xargs <<<"$ALLOWED" | tr ' ' '|'))\$")
 	return $bad
 }
 

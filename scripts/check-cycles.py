@@ -32,16 +32,20 @@ def includes(root: Path) -> Uses:
 
 
 def calls(build: Path, sources: list[str]) -> Uses:
+    """Runs nm only once, because each start loads the compilers' plugins."""
+    by_object = {str(Path(source).relative_to("src").with_suffix(".o")): source
+                 for source in sources}
+    listing = subprocess.run(["nm", "-APg", *by_object], check=True, cwd=build,
+                             capture_output=True, text=True).stdout
     defined: dict[str, str] = {}
-    used: Uses = {}
-    for source in sources:
-        name = build / Path(source).relative_to("src").with_suffix(".o")
-        symbols = subprocess.run(["nm", "-P", str(name)], check=True,
-                                 capture_output=True, text=True).stdout
-        kinds = [line.split()[:2] for line in symbols.splitlines()]
-        used[source] = {symbol for symbol, kind in kinds if kind == "U"}
-        defined.update((symbol, source) for symbol, kind in kinds
-                       if kind in "TDBR")
+    used: Uses = {source: set() for source in sources}
+    for line in listing.splitlines():
+        name, symbol, kind = line.split()[:3]
+        source = by_object[name.removesuffix(":")]
+        if kind == "U":
+            used[source].add(symbol)
+        elif kind in "TDBR":
+            defined[symbol] = source
     return {source: {defined[symbol] for symbol in symbols if symbol in defined}
             for source, symbols in used.items()}
 
@@ -96,6 +100,9 @@ def main() -> int:
     except subprocess.CalledProcessError as error:
         print(f"check-cycles: {error.stderr.strip()}; build all first",
               file=sys.stderr)
+        return 2
+    except FileNotFoundError as error:
+        print(f"check-cycles: {error.filename} is missing", file=sys.stderr)
         return 2
     if found:
         print("check-cycles: each of these depends on the next one:", *found,
