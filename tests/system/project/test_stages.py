@@ -1,6 +1,9 @@
 """A run of scripts/test.sh reports its failed stages, and fails if there is one."""
 
 import os
+import re
+import shlex
+import shutil
 
 import pytest
 from build_helpers import ROOT, once
@@ -81,3 +84,26 @@ def test_a_background_stage_that_leaves_no_status_blocks_no_other(net):
         background killed sleep 100; background next echo reached
         kill -KILL -- "-${background_pids[0]}" """)
     assert (status, failed) == (1, ["killed (background)"]) and "reached" in output
+
+
+@pytest.mark.parametrize("how, change, adopted", [
+    ("", "", "ab"), ("WERROR=1", "", "ab"), ("", "touch src/base/a.h", "b"),
+    ("", "touch src/base/b.c", "a"), ("", "rm build/base/a.d", "b"), ("", "touch Makefile", ""),
+    ("", "make -s CFLAGS=-O1 build/flags; make -s build/flags", ""),
+    ("CFLAGS=-O1", "", ""), ("", "export CFLAGS=-O1", ""), ("", "rm -r build", "")])
+def test_the_quick_build_adopts_only_current_objects_of_a_plain_make(net, how, change, adopted):
+    tree = net.directory / "tree"
+    (tree / "src/base").mkdir(parents=True)
+    shutil.copy(ROOT / "Makefile", tree)
+    for name in "ab":
+        (tree / f"src/base/{name}.h").write_text(f"extern int {name};\n")
+        (tree / f"src/base/{name}.c").write_text(f'#include "base/{name}.h"\nint {name} = 1;\n')
+    status, output, _ = run_stages(net, f"""cd {shlex.quote(str(tree))}
+        unset CC CFLAGS CPPFLAGS LDFLAGS MAKEFLAGS WERROR; SEEDPEER_WERROR=
+        objects() {{ echo "$1"/base/{{a,b}}.o; }}
+        make -s {how} $(objects build); sleep 0.05; {change}
+        stage adopt adopt_objects quick; stage build build quick gcc '' $(objects build/quick)
+        for name in a b; do
+            ! cmp -s build/{{,quick/}}base/$name.o || echo "adopted $name"
+        done""")
+    assert status == 0 and "".join(re.findall(r"adopted (\w)", output)) == adopted
