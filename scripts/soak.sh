@@ -29,6 +29,7 @@
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all quick process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
+#   storm       all features under overlapping faults, then back to rest (SEEDS="1 2"); needs root
 #   faults      every system call and allocation fails once
 #   fuzzing     ten minutes for each target
 #   networks    a thousand simulated networks, and as many with values
@@ -45,7 +46,7 @@ set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture faults fuzzing
+PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture storm faults fuzzing
 	senders sales posts values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -272,6 +273,13 @@ torture() {
 	tsan_build
 	stage 'torture, daemons (tsan)' tortured tsan daemons
 	stage 'torture, members (tsan)' tortured tsan members
+}
+
+storm() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'promtool' unpack_promtool
+	stage 'all features under faults' processes gcc tests/soak/soak_storm.py --no-skips \
+		-n $(($(nproc) * 2))
 }
 
 faults() {

@@ -1,0 +1,418 @@
+"""What the users of soak_storm.py do, and what each result has promised them.
+
+A kind of work has `users`, pairs of a machine and its mean pause in seconds; `act`, which makes one
+call and returns it; `repeat`, the steps that the manual asks for after faults; and `problems`,
+which yields what is missing or untrue now.
+"""
+
+import collections
+import dataclasses
+import hashlib
+import itertools
+import json
+import random
+import re
+import shutil
+import threading
+
+from owners import OFFICE
+from storm_machine import AS_DAEMON
+
+REFUSAL = re.compile(r"(?<!perhaps )not (published|written|queued)")
+ONE_COPY = re.compile(r"queued|not on this machine's disk|reader's memory")
+NOT_RUN = {"unreachable", "absent", "unsupported", "no-handler", "busy", "expired", "restarted",
+           "refused", "skipped"}
+
+
+class Work:
+    def __init__(self, fleet):
+        self.fleet, self.numbers = fleet, itertools.count(1)
+        self.untrue = []  # results that were wrong at the time of their call
+        self.counts = collections.Counter()
+
+    def record(self, call, what):
+        self.counts[call.status == 0] += 1
+        self.fleet.tell(f"{call.machine}: {what}: {call.status} after "
+                        f"{call.ended - call.began:.1f} s {call.err[-300:]!r}")
+        return call
+
+    def is_owed(self, call):
+        """Whether the call has succeeded, and no fault can have taken all copies of its data.
+        Without a warning, its machine and a neighbor had one each."""
+        others = [other for other in (*self.fleet.machines, self.fleet.namesake)
+                  if other is not call.machine]
+        is_elsewhere = not ONE_COPY.search(call.err) and not any(
+            other.has_forgotten(call) for other in others)
+        return call.status == 0 and (is_elsewhere or not call.machine.has_forgotten(call))
+
+    def act_everywhere(self, chance):
+        return [self.act(machine, chance) for machine, _ in self.users]
+
+    def repeat(self, chance):
+        pass
+
+
+def is_refused(call):
+    return call.status > 0 and REFUSAL.search(call.err)
+
+
+class Messages(Work):
+    """Each machine has two consumers: a worker and a hook."""
+
+    def __init__(self, fleet):
+        super().__init__(fleet)
+        self.users, self.sent = [(machine, 3) for machine in fleet.machines], {}
+
+    def act(self, machine, chance):
+        text = str(next(self.numbers))
+        if chance.random() < 0.3:
+            call = machine.http("POST", "/v1/messages?topic=job", text)
+            if '"queued":true' in call.out:
+                call.err = "queued"
+        else:
+            call = machine.peer("send", "--topic=job", text)
+        self.sent[text] = call
+        return self.record(call, f"message {text}")
+
+    def problems(self):
+        records = {f"the {name} of {machine}": list(map(json.loads, machine.lines(f"seen/{name}")))
+                   for machine in self.fleet.machines for name in ("worker", "hook")}
+        places = {event["data"]: event for events in records.values() for event in events
+                  if "data" in event}
+        for consumer, events in records.items():
+            got = {event["data"] for event in events if "data" in event}
+            for text, call in self.sent.items():
+                if text in got and is_refused(call):
+                    yield f"{consumer} got the refused message {text}"
+                if text not in got and self.is_owed(call):
+                    if not is_reported(places.get(text), events):
+                        yield f"{consumer} has neither message {text} nor a report of its loss"
+                    elif not any(call.began < end for end in self.fleet.floods):
+                        yield f"{consumer} has lost message {text}, although no flood followed it"
+            yield from (f"{consumer} got message {text} again" for text in repeats(events))
+
+
+def is_reported(message, events):
+    """If no consumer has the message, its place is unknown, and any gap may be its report."""
+    def covers(gap):
+        same_run = all(gap[field] == message[field] for field in ("origin", "incarnation"))
+        return same_run and gap["first"] <= message["seq"] <= gap["last"]
+    return any(event.get("event") == "missed"
+               or event.get("event") == "gap" and (message is None or covers(event))
+               for event in events)
+
+
+def repeats(events):
+    """Yields the messages that came twice without an interruption between."""
+    since_interruption = set()
+    for event in events:
+        if event.get("event") == "interrupted":
+            since_interruption.clear()
+        elif "data" in event:
+            if event["data"] in since_interruption:
+                yield event["data"]
+            since_interruption.add(event["data"])
+
+
+class Posts(Work):
+    """Alpha and a shop collect readings in files. Beta's program rejects some orders."""
+
+    def __init__(self, fleet):
+        super().__init__(fleet)
+        self.users = [(machine, 2) for machine in fleet.machines]
+        self.targets = {("readings", fleet.alpha): "disk/app/readings",
+                        ("readings", fleet.shops[0]): "disk/app/readings",
+                        ("orders", fleet.beta): "seen/orders"}
+        self.sent = collections.defaultdict(dict)  # by sender, name and collector; then by text
+        self.turns = {machine: threading.Lock() for machine in fleet.machines}
+
+    def act(self, machine, chance):
+        name, collector = chance.choice(list(self.targets))
+        kinds = ["good"] * 5 + ["bad"] * (name == "orders")
+        fillers = chance.choices(kinds, k=chance.choice([1, 1, 5]))
+        return self.post(machine, name, collector, fillers,
+                         chance.choice(["command", "command", "confirm", "http"]))
+
+    def act_everywhere(self, chance):
+        return [self.post(machine, *target, ["good"], "confirm")
+                for machine in self.fleet.machines for target in self.targets]
+
+    def post_backlog(self, machine, chance):
+        """It exceeds the smallest queue."""
+        fillers = [chance.choice(["." * 1000, chance.randbytes(500).hex()]) for _ in range(1200)]
+        machine.lacked_room = True
+        self.post(machine, *chance.choice(list(self.targets)), fillers, "command")
+
+    def post(self, machine, name, collector, fillers, way):
+        with self.turns[machine]:  # so that the numbers are in the order of the queue
+            texts = [f"{next(self.numbers)} {filler}" for filler in fillers]
+            if way == "http":
+                texts = texts[:1]
+                call = machine.http("POST", f"/v1/posts?name={name}&machine={collector}", texts[0])
+            else:
+                call = machine.peer("post", name, f"--machine={collector}", "--wait=8",
+                                    *["--confirm"] * (way == "confirm"),
+                                    data="\n".join(texts).encode())
+            self.sent[machine, name, collector].update(dict.fromkeys(texts, call))
+            if part := re.search(r"the first (\d+) lines? \w+ queued", call.err):
+                self.sent[machine, name, collector].update(
+                    dict.fromkeys(texts[:int(part[1])], dataclasses.replace(call, status=0)))
+        if way == "confirm" and call.status == 0 and name == "orders":
+            stored = {post["data"] for post in self.collected(collector, "seen/orders")}
+            self.untrue += [f"order {text} was confirmed before it was stored" for text in texts
+                            if not is_bad(text) and text not in stored]
+        return self.record(call, f"{len(texts)} {name} for {collector} from "
+                                 f"{texts[0].split()[0]} on, by {way}")
+
+    def repeat(self, chance):
+        """An idle sender would notice a restored collector only within an hour."""
+        for machine, name, collector in list(self.sent):
+            if collector.restored:
+                self.post(machine, name, collector, ["good"], "command")
+
+    def collected(self, collector, file):
+        return list(map(json.loads, collector.lines(file)))
+
+    def problems(self):
+        # The operator reads rejected posts as the manual says.
+        self.fleet.beta.peer("to", "posts", "move", "orders", "@rejected", "rejected", "beta",
+                             user=AS_DAEMON)
+        rejected = self.collected(self.fleet.beta, "seen/rejected")
+        yield from (f"the good order {post['data'][:20]} was set aside" for post in rejected
+                    if not is_bad(post["data"]))
+        if self.fleet.namesake.lines("seen/batch"):
+            yield "the namesake has got posts"
+        for (name, collector), file in self.targets.items():
+            stored = self.collected(collector, file)
+            for machine in self.fleet.machines:
+                own, aside = ([post for post in posts if post["machine"] == machine.name]
+                              for posts in (stored, rejected * (name == "orders")))
+                yield from (f"{name} from {machine} for {collector}: {text}" for text
+                            in queue_problems(self.sent[machine, name, collector], own, aside,
+                                              machine, collector))
+
+
+def is_bad(text):
+    return text.endswith(" bad")
+
+
+def number_of(text):
+    return int(text.split()[0])
+
+
+def queue_problems(sent, stored, rejected, sender, collector):
+    """Posts are synced, so only a restore may lose one: that of its sender, or, with a report,
+    that of its collector if the sender had no room to keep it."""
+    first = {}
+    for post in stored + rejected:
+        if post["data"] not in sent or is_refused(sent[post["data"]]):
+            yield f"post {number_of(post['data'])} was never queued"
+        elif first.setdefault(post["data"], post)["id"] != post["id"]:
+            yield f"post {number_of(post['data'])} came again with another id"
+    order = list(dict.fromkeys(number_of(post["data"]) for post in stored))
+    yield from (f"post {b} came after {a}" for a, b in itertools.pairwise(order) if b < a)
+    if len(stored) > len(order) and not (collector.forgotten or sender.restored):
+        yield "posts came twice without a cause"
+    gaps = [number_of(text) for text, post in first.items() if post.get("after_gap")]
+    may_lose = collector.restored and sender.lacked_room
+    if gaps and not (collector.restored or sender.restored):
+        yield f"post {gaps[0]} has after_gap without a cause"
+    for text, call in sent.items():
+        is_kept = call.status in (0, 3) and not sender.has_undone(call)
+        if is_kept and text not in first and not (may_lose and number_of(text) < max([0, *gaps])):
+            yield f"post {number_of(text)} is missing"
+
+
+class Queries(Work):
+    def __init__(self, fleet):
+        super().__init__(fleet)
+        self.users, self.sent = [(machine, 10) for machine in fleet.machines], {}
+
+    def act(self, machine, chance):
+        return self.ask(machine, chance.sample(self.fleet.machines, 2))
+
+    def ask(self, machine, asked):
+        text = str(next(self.numbers))
+        call = machine.peer("query", "note", text, "--json", "--wait=8",
+                            *(f"--machine={other}" for other in asked))
+        self.sent[text] = call, asked
+        return self.record(call, f"query {text} for {asked}")
+
+    def repeat(self, chance):
+        """A daemon learns that a program works again only from a query."""
+        self.ask(self.fleet.alpha, self.fleet.machines)
+
+    def problems(self):
+        if self.fleet.namesake.lines("seen/queries"):
+            yield "the namesake has got a query"
+        for machine in self.fleet.machines:
+            runs = collections.Counter(machine.lines("seen/queries"))
+            for text, (call, asked) in self.sent.items():
+                results = {row["result"] for row in call.rows() if row["name"] == machine.name}
+                least = machine in asked and (call.status == 0 or "ok" in results)
+                most = machine in asked and not (results and results <= NOT_RUN)
+                if not least <= runs[text] <= most:
+                    yield (f"query {text} ran {runs[text]} times on {machine}, with status "
+                           f"{call.status} and the results {results}")
+
+
+Write = collections.namedtuple("Write", "content call")
+
+
+class Replicated(Work):
+    """Data that every machine installs. Each key has one writer. A subclass has `key_for`,
+    `write`, which returns a Write, and `installed`, which returns the content or "deleted"."""
+
+    def __init__(self, fleet, writers, pause):
+        super().__init__(fleet)
+        self.users = [(machine, pause) for machine in writers]
+        self.writes = collections.defaultdict(list)
+        self.repeated = collections.Counter()  # for each key, the writes that `repeat` has seen
+
+    def act(self, machine, chance):
+        return self.change(machine, self.key_for(machine, chance), chance)
+
+    def change(self, machine, key, chance):
+        options = chance.choice([[], [], ["--applied", "--all", "--json", "--wait=8"]])
+        write = self.write(machine, key, options, chance)
+        self.writes[key].append(write)
+        # A receipt is a claim, so the namesake gives them under beta's name.
+        namesake = f"{self.fleet.hosts.address(self.fleet.namesake.place)}:4000"
+        applied = {row["name"] for row in write.call.rows()
+                   if row["result"] == "applied" and row.get("address") != namesake}
+        for other in self.fleet.machines:
+            if other.name in applied:
+                self.check_receipt(other, key, write)
+        return self.record(write.call, f"{key} = {write.content[:8]} {' '.join(options)}")
+
+    def check_receipt(self, machine, key, write):
+        if not machine.power.acquire(blocking=False):
+            return  # a fault may be changing its disk
+        try:
+            if self.installed(machine, key) != write.content and not machine.has_undone(write.call):
+                self.untrue.append(f"{machine} has not applied {key} = {write.content[:8]}")
+        finally:
+            machine.power.release()
+
+    def allowed(self, key):
+        """The last write that is owed, or a later one. A write that its machine has forgotten is
+        concurrent with the later ones, and wins if a clock was wrong."""
+        writes = [write for write in self.writes[key] if not is_refused(write.call)]
+        owed = [i for i, write in enumerate(writes) if self.is_owed(write.call)]
+        concurrent = [write for write in writes if write.call.machine.had_wrong_clock
+                      and write.call.machine.has_forgotten(write.call)]
+        latest = writes[owed[-1]:] if owed else [Write("deleted", None), *writes]
+        return {write.content for write in latest + concurrent}
+
+    def problems(self):
+        for key in self.writes:
+            installed = {machine: self.installed(machine, key) for machine in self.fleet.machines}
+            if len(contents := set(installed.values())) > 1 or not contents <= self.allowed(key):
+                yield f"{key} is {({machine: text[:8] for machine, text in installed.items()})}"
+
+
+class Values(Replicated):
+    """Alpha also writes owned keys."""
+
+    def __init__(self, fleet):
+        super().__init__(fleet, fleet.machines, 4)
+
+    def key_for(self, machine, chance):
+        prefix = chance.choice(["app", OFFICE.name]) if machine is self.fleet.alpha else "app"
+        return f"{prefix}.{machine}.{chance.randrange(3)}"
+
+    def write(self, machine, key, options, chance):
+        if chance.random() < 0.2:
+            return Write("deleted", machine.peer("delete", key, *options))
+        data = str(next(self.numbers)).encode() * chance.choice([1, 1, 5000])
+        return Write(hashlib.sha256(data).hexdigest(),
+                     machine.peer("put", key, "--file=-", *options, data=data))
+
+    def installed(self, machine, key):
+        return (machine.lines(f"disk/app/{key}") or ["deleted"])[0]
+
+
+class Uploads(Replicated):
+    def repeat(self, chance):
+        """The content of an upload can be lost with its machine's disk while its name has
+        spread, and an interrupted upload of a folder may need repeating."""
+        for key, writes in self.writes.items():
+            machine, new = writes[0].call.machine, writes[self.repeated[key]:]
+            is_lost = any(machine.has_undone(write.call) for write in new)
+            if is_lost or not self.is_owed(writes[-1].call):
+                self.change(machine, key, chance)
+            self.repeated[key] = len(writes)
+
+
+def edition(name, number, size):
+    """Returns content of which a tenth differs between two numbers, and a half compresses."""
+    data, chance = bytearray(random.Random(name).randbytes(size // 2)), random.Random(number)
+    at = chance.randrange(size // 2)
+    data[at:at + size // 10] = chance.randbytes(size // 10)
+    return bytes(data).ljust(size, b".")
+
+
+class Files(Uploads):
+    SIZES = {"small": 2000, "medium": 200_000, "large": 1_500_000}
+
+    def __init__(self, fleet):
+        super().__init__(fleet, [fleet.alpha, *fleet.shops], 12)
+
+    def key_for(self, machine, chance):
+        return f"file~doc.{machine}.{chance.choice(list(self.SIZES))}"
+
+    def write(self, machine, key, options, chance):
+        data = edition(key, next(self.numbers), self.SIZES[key.rpartition(".")[2]])
+        return Write(hashlib.sha256(data).hexdigest(),
+                     machine.peer("upload", "-", key.removeprefix("file~"), *options, data=data))
+
+    installed = Values.installed
+
+
+def tree_hash(folder):
+    if not folder.exists():
+        return "deleted"
+    files = sorted(path for path in folder.rglob("*") if path.is_file())
+    return hashlib.sha256(b"".join(b"%s %s" % (bytes(path.relative_to(folder)), path.read_bytes())
+                                   for path in files)).hexdigest()
+
+
+class Folders(Uploads):
+    def __init__(self, fleet, writer):
+        super().__init__(fleet, [writer], 10)
+        self.source = fleet.top / type(self).__name__.lower()
+
+    def key_for(self, machine, chance):
+        return "site"
+
+    def edit(self):
+        number = next(self.numbers)
+        shutil.rmtree(self.source, ignore_errors=True)
+        (self.source / "images").mkdir(parents=True)
+        for name, edits, size in [("index", 1, 100), (f"images/{number % 3}", 1, 30_000),
+                                  ("images/logo", 3, 90_000), ("video", 2, 1_200_000)]:
+            (self.source / name).write_bytes(edition(name, number // edits, size))
+        return tree_hash(self.source)
+
+    def write(self, machine, key, options, chance):
+        return Write(self.edit(), machine.peer("upload", "--mirror", self.source, key, *options))
+
+    def installed(self, machine, key):
+        return tree_hash(machine.disk.path / "www/current")
+
+
+class Deployments(Folders):
+    def __init__(self, fleet):
+        super().__init__(fleet, fleet.alpha)
+        self.target = fleet.top / "app.target"
+        self.target.write_text(f"path = {fleet.srv}/app\nhealth = test -s {fleet.srv}/app/index\n")
+
+    def key_for(self, machine, chance):
+        return "app"
+
+    def write(self, machine, key, options, chance):
+        return Write(self.edit(), machine.deploy("push", self.target, self.source, "--json",
+                                                 f"--sign={self.fleet.signer}", "--wait=20"))
+
+    def installed(self, machine, key):
+        return tree_hash(machine.disk.path / "srv/app")
