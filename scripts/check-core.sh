@@ -72,7 +72,7 @@ check() {
 		return 2
 	fi
 	# nm runs only once, because each start loads the compilers' plugins.
-	symbols=$(cd "$build" && nm -AP "${objects[@]}") || return 2
+	symbols=$(CDPATH='' cd "$build" && nm -AP "${objects[@]}") || return 2
 	if grep -qE ': __(asan|tsan|ubsan|msan)_' <<<"$symbols"; then
 		echo "check-core: $build was built with a sanitizer" >&2
 		return 2

@@ -86,11 +86,17 @@ def test_a_background_stage_that_leaves_no_status_blocks_no_other(net):
     assert (status, failed) == (1, ["killed (background)"]) and "reached" in output
 
 
+# An adoption that ends after the copying, before it has adapted the dependencies.
+INTERRUPTED = '(find() { [ $1 = src ] && command find "$@"; }; ! adopt_objects quick)'
+
+
 @pytest.mark.parametrize("how, change, adopted", [
     ("", "", "ab"), ("WERROR=1", "", "ab"), ("", "touch src/base/a.h", "b"),
     ("", "touch src/base/b.c", "a"), ("", "rm build/base/a.d", "b"), ("", "touch Makefile", ""),
     ("", "make -s CFLAGS=-O1 build/flags; make -s build/flags", ""),
-    ("CFLAGS=-O1", "", ""), ("", "export CFLAGS=-O1", ""), ("", "rm -r build", "")])
+    ("CFLAGS=-g", "", ""), ("", "export CFLAGS=-O1", ""), ("", "rm -r build", ""),
+    ("", ": >build/base/b.o", "a"), ("", 'logs+="/a b"; mkdir "$logs"', "ab"),
+    ("", f"{INTERRUPTED}; touch src/base/a.h", "b")])
 def test_the_quick_build_adopts_only_current_objects_of_a_plain_make(net, how, change, adopted):
     tree = net.directory / "tree"
     (tree / "src/base").mkdir(parents=True)
