@@ -97,8 +97,15 @@ def services(fleet):
     return groups
 
 
+def relayed_links(fleet):
+    """A link passes through a seed if a shop has not dialed it. Chance decides which end dials."""
+    listings = [shop.peer("to", "peers", "--json") for shop in fleet.shops]
+    assert all(listing.status == 0 for listing in listings), listings
+    return sum(not link["dialed"] for listing in listings for link in listing.rows())
+
+
 def usage(fleet):
-    """Watches the fleet without asking it. Returns the figures, by their owner and unit."""
+    """Watches the fleet for a window, and returns the figures, by their owner and unit."""
     def totals():
         lines = {(f"the line of {machine}", "bytes a second"):
                  fleet.hosts.line_bytes(machine.namespace) for machine in fleet.machines}
@@ -115,6 +122,8 @@ def usage(fleet):
     seconds = time.monotonic() - began
     rates = {key: round((total - before[key]) / seconds) for key, total in totals().items()}
     figures = rates | {key: min(counts) for key, counts in held.items()}
+    for unit in "threads", "descriptors":
+        figures["all seeds", unit] -= 2 * relayed_links(fleet)  # each has two connections
     for unit in MARGIN:
         fleet.tell(f"{unit}: {({owner: n for (owner, of), n in figures.items() if of == unit})}")
     return figures
