@@ -62,7 +62,7 @@ class Storm:
         self.fleet.tell(f"** {fault.__name__} of {machine} is over")
 
     def plan(self, number):
-        """A third of the faults hit one machine. A flood excuses losses, so it comes last."""
+        """A third of the faults hit one machine. Every second round has a flood."""
         chance, machines = self.chance, self.fleet.machines
         victims = machines + [chance.choice(machines)] * 2
         return [(self.strike, fault, chance.choice(victims), chance.uniform(0, ROUND_SECONDS - 10),
@@ -111,6 +111,7 @@ class Storm:
         self.until_none("settled", *(work.problems for work in self.work),
                         lambda: storm_idle.gauges(fleet), lambda: storm_idle.diagnoses(fleet))
         assert [text for work in self.work for text in work.untrue] == []
+        fleet.flooded_until = min(fleet.flooded_until, time.monotonic())
         return round(time.monotonic() - began)
 
     def work_in_calm(self):

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import math
 import shutil
 import signal
 import threading
@@ -18,9 +19,7 @@ def flood(machine, chance):
     size = 30_000
     lines = [chance.choice(["." * size, chance.randbytes(size // 2).hex()])
              for _ in range(LARGEST_STORE * 5 // 4 // size)]
-    call = machine.peer("send", "--topic=bulk", "--wait=20", data="\n".join(lines).encode())
-    machine.fleet.floods.append(call.ended)
-    return call
+    return machine.peer("send", "--topic=bulk", "--wait=20", data="\n".join(lines).encode())
 
 
 class Faults:
@@ -142,6 +141,7 @@ class Faults:
 
     @contextlib.contextmanager
     def flood(self, machine, chance):
+        self.fleet.flooded_until = math.inf  # it may reach a machine only after the last fault
         call = flood(machine, chance)
         self.fleet.tell(f"   the flood from {machine}: {call.status} {call.err!r}")
         yield

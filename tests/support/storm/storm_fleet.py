@@ -80,7 +80,7 @@ class Fleet:
         self.alpha, self.beta, self.gamma, *self.shops = self.machines
         self.namesake = self.add_machine("beta", "namesake", SPARE)
         self.namesake.parts = ["daemon"]
-        self.floods = []  # the times at which one has ended
+        self.flooded_until = 0  # a flood may have evicted the messages before this time
         cleanup.callback(self.switch_off)
 
     def tell(self, text):

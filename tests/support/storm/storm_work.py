@@ -87,8 +87,8 @@ class Messages(Work):
                 if text not in got and self.is_owed(call):
                     if not is_reported(places.get(text), events):
                         yield f"{consumer} has neither message {text} nor a report of its loss"
-                    elif not any(call.began < end for end in self.fleet.floods):
-                        yield f"{consumer} has lost message {text}, although no flood followed it"
+                    elif call.began > self.fleet.flooded_until:
+                        yield f"{consumer} has lost message {text} in a round without a flood"
             yield from (f"{consumer} got message {text} again" for text in repeats(events))
 
 
