@@ -44,11 +44,14 @@ foreign() {
 }
 
 # imports: reads the output of nm -AP, and prints "OBJECT SYMBOL" for each symbol that
-# none of the objects defines.
+# none of the objects defines, and that is not allowed for all.
 imports() {
-	awk '{ sub(/:$/, "", $1); sub(/@.*/, "", $2) }
+	local allowed
+	read -rd '' -a allowed <<<"$ALLOWED" || :
+	awk -v allowed="^($(IFS='|' && echo "${allowed[*]}"))\$" '
+	{ sub(/:$/, "", $1); sub(/@.*/, "", $2) }
 	$3 ~ /^[TDBRVWC]$/ { defined[$2] }
-	$3 ~ /^[Uvw]$/ { wanted[$1 " " $2] = $2 }
+	$3 ~ /^[Uvw]$/ && $2 !~ allowed { wanted[$1 " " $2] = $2 }
 	END { for (pair in wanted) if (!(wanted[pair] in defined)) print pair }' | sort
 }
 
@@ -77,12 +80,13 @@ check() {
 		echo "check-core: $build was built with a sanitizer" >&2
 		return 2
 	fi
+	symbols=$(imports <<<"$symbols") || return 2
 	while read -r object symbol; do
-		if [[ ! $symbol =~ ^($(foreign "$object"))$ ]]; then
+		if [[ -n $symbol && ! $symbol =~ ^($(foreign "$object"))$ ]]; then
 			echo "check-core: ${object%.o}.c may not use $symbol"
 			bad=1
 		fi
-	done < <(imports <<<"$symbols" | grep -vE " ($(xargs <<<"$ALLOWED" | tr ' ' '|'))\$")
+	done <<<"$symbols"
 	return $bad
 }
 
