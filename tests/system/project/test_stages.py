@@ -96,6 +96,7 @@ INTERRUPTED = '(find() { [ $1 = src ] && command find "$@"; }; ! adopt_objects q
     ("", "make -s CFLAGS=-O1 build/flags; make -s build/flags", ""),
     ("CFLAGS=-g", "", ""), ("", "export CFLAGS=-O1", ""), ("", "rm -r build", ""),
     ("", ": >build/base/b.o", "a"), ("", 'logs+="/a b"; mkdir "$logs"', "ab"),
+    ("", "export CPPFLAGS=-DOTHER", ""), ("", "mkdir build/quick", ""),
     ("", f"{INTERRUPTED}; touch src/base/a.h", "b")])
 def test_the_quick_build_adopts_only_current_objects_of_a_plain_make(net, how, change, adopted):
     tree = net.directory / "tree"
@@ -113,3 +114,4 @@ def test_the_quick_build_adopts_only_current_objects_of_a_plain_make(net, how, c
             ! cmp -s build/{{,quick/}}base/$name.o || echo "adopted $name"
         done""")
     assert status == 0 and "".join(re.findall(r"adopted (\w)", output)) == adopted
+    assert not list(tree.glob("build/**/*.draft"))
