@@ -278,8 +278,9 @@ torture() {
 storm() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'promtool' unpack_promtool
-	stage 'all features under faults' processes gcc tests/soak/soak_storm.py --no-skips \
-		-n $(($(nproc) * 2))
+	# Each plan has a time limit of its own.
+	SYSTEM_SECONDS=0 stage 'all features under faults' \
+		processes gcc tests/soak/soak_storm.py --no-skips -n $(($(nproc) * 5 / 2))
 }
 
 faults() {

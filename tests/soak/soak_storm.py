@@ -23,7 +23,7 @@ import real_disk
 import storm_idle
 import storm_work
 from net import Patience
-from storm_faults import Faults, flood
+from storm_faults import Faults
 from storm_fleet import Fleet
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts, pytest.mark.root]
@@ -41,12 +41,12 @@ def fork(chance):
 class Storm:
     def __init__(self, fleet, chance):
         self.fleet, self.chance, self.calm = fleet, chance, threading.Event()
-        posts = storm_work.Posts(fleet)
-        self.work = [posts, storm_work.Messages(fleet), storm_work.Queries(fleet),
+        posts, self.messages = storm_work.Posts(fleet), storm_work.Messages(fleet)
+        self.work = [posts, self.messages, storm_work.Queries(fleet),
                      storm_work.Values(fleet), storm_work.Files(fleet),
                      storm_work.Folders(fleet, chance.choice(fleet.machines)),
                      storm_work.Deployments(fleet)]
-        self.faults = Faults(fleet, posts)
+        self.faults = Faults(fleet, posts, self.messages)
 
     def use(self, work, machine, pause, chance):
         while not self.calm.wait(chance.uniform(0, 2 * pause)):
@@ -54,7 +54,8 @@ class Storm:
                 work.act(machine, chance)
 
     def strike(self, fault, machine, start, seconds, chance):
-        time.sleep(start)
+        if self.calm.wait(start):
+            return
         self.fleet.tell(f"** {fault.__name__} of {machine} is due")
         with fault(machine, chance):
             self.fleet.tell(f"** {fault.__name__} of {machine} has begun")
@@ -77,7 +78,7 @@ class Storm:
             tasks, end = [pool.submit(*job) for job in jobs], time.monotonic() + ROUND_SECONDS
             try:
                 while wait(tasks, timeout=2).not_done:
-                    self.fleet.supervise()
+                    self.fleet.supervise(is_calm=False)
                     for task in tasks:
                         assert not task.done() or task.result() is None
                     if time.monotonic() > end:
@@ -86,13 +87,14 @@ class Storm:
                 self.calm.set()
         for task in tasks:
             task.result()
+        self.fleet.supervise(is_calm=False)
         self.fleet.tell("** calm")
 
     def until_none(self, what, *checks):
         """Waits until all checks pass in turn."""
         patience = Patience(SETTLE_SECONDS)
         while True:
-            self.fleet.supervise()
+            self.fleet.supervise(is_calm=True)
             problems = next(filter(None, (list(check()) for check in checks)), [])
             self.fleet.tell(f"{what}: {len(problems)} problems {problems[:3]}")
             if not problems:
@@ -110,9 +112,10 @@ class Storm:
             work.repeat(fork(self.chance))
         self.until_none("settled", *(work.problems for work in self.work),
                         lambda: storm_idle.gauges(fleet), lambda: storm_idle.diagnoses(fleet))
-        assert [text for work in self.work for text in work.untrue] == []
-        fleet.flooded_until = min(fleet.flooded_until, time.monotonic())
-        return round(time.monotonic() - began)
+        seconds = round(time.monotonic() - began)
+        for work in self.work:
+            work.end_round()
+        return seconds
 
     def work_in_calm(self):
         with ThreadPoolExecutor(len(self.work)) as pool:
@@ -120,9 +123,23 @@ class Storm:
         assert [call for task in tasks for call in task.result() if call.status != 0] == []
         self.settle()
 
+    def warm_up(self):
+        """Uses each feature once, so that what it keeps open is part of the baseline."""
+        self.fleet.boot()
+        self.settle()
+        assert self.fleet.rekey(wait=120).status == 0
+        self.settle()
+        self.work_in_calm()
+        self.messages.fill_stores(fork(self.chance))
+        self.settle()
+        for consumer in "worker", "hook":
+            assert '"gap"' in (self.fleet.shops[1].seen / consumer).read_text(), "no loss"
+
     def summary(self):
-        return ", ".join(f"{type(work).__name__.lower()} {work.counts[True]} of "
-                         f"{work.counts.total()}" for work in self.work)
+        calls = ", ".join(f"{type(work).__name__.lower()} {work.counts[True]} of "
+                          f"{work.counts.total()}" for work in self.work)
+        return (f"successful calls: {calls}; {sum(work.receipts for work in self.work)} receipts "
+                f"checked; {self.faults.key_changes} changes of the key")
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -136,10 +153,7 @@ def test_the_fleet_returns_to_rest(seed, tmp_path, report):
     with contextlib.ExitStack() as cleanup:
         fleet = Fleet(tmp_path, cleanup)
         storm = Storm(fleet, random.Random(seed))
-        fleet.boot()
-        storm.settle()
-        storm.work_in_calm()
-        assert flood(fleet.alpha, fork(storm.chance)).status == 0  # fills the stores
+        storm.warm_up()
         rest, seconds = storm_idle.Rest(fleet), []
         for number in range(ROUNDS):
             storm.rage(number)
@@ -149,4 +163,4 @@ def test_the_fleet_returns_to_rest(seed, tmp_path, report):
         for machine in fleet.machines:
             machine.stop(machine.parts)
         assert fleet.net.close() == []
-    report(f"seed {seed}: settled after {seconds} s; successful calls: {storm.summary()}")
+    report(f"seed {seed}: settled after {seconds} s; {storm.summary()}")

@@ -2,29 +2,21 @@
 
 import collections
 import contextlib
-import math
 import shutil
 import signal
 import threading
 import time
 
-from storm_fleet import LARGEST_STORE, SPARE
+from storm_fleet import SPARE
 
 MINUTE, DAY = 60, 86400
 CLOCK_OFFSETS = [-3650 * DAY, -DAY, -20 * MINUTE, 20 * MINUTE, DAY]
 
 
-def flood(machine, chance):
-    """Publishes more than any store holds. Half of it compresses well."""
-    size = 30_000
-    lines = [chance.choice(["." * size, chance.randbytes(size // 2).hex()])
-             for _ in range(LARGEST_STORE * 5 // 4 // size)]
-    return machine.peer("send", "--topic=bulk", "--wait=20", data="\n".join(lines).encode())
-
-
 class Faults:
-    def __init__(self, fleet, posts):
-        self.fleet, self.posts = fleet, posts
+    def __init__(self, fleet, posts, messages):
+        self.fleet, self.posts, self.messages = fleet, posts, messages
+        self.key_changes = 0
         self.cuts, self.router = collections.Counter(), threading.Lock()
 
     def deck(self, with_flood):
@@ -141,9 +133,7 @@ class Faults:
 
     @contextlib.contextmanager
     def flood(self, machine, chance):
-        self.fleet.flooded_until = math.inf  # it may reach a machine only after the last fault
-        call = flood(machine, chance)
-        self.fleet.tell(f"   the flood from {machine}: {call.status} {call.err!r}")
+        self.messages.flood(machine, chance)
         yield
 
     @contextlib.contextmanager
@@ -155,7 +145,8 @@ class Faults:
     def namesake(self, machine, chance):
         """A second member has the key, and the name and handlers of the collector of orders."""
         namesake, began = self.fleet.namesake, time.monotonic()
-        shutil.copyfile(self.fleet.alpha.etc / "key", namesake.etc / "key")
+        with self.fleet.alpha.power:
+            shutil.copyfile(self.fleet.alpha.etc / "key", namesake.etc / "key")
         namesake.boot()
         namesake.peer("post", "readings", "0 forged", "--machine=alpha", "--wait=5")
         yield
@@ -164,7 +155,10 @@ class Faults:
 
     @contextlib.contextmanager
     def rekey(self, machine, chance):
-        call = self.fleet.alpha.deploy("rekey", "--since=now", f"--sign={self.fleet.signer}",
-                                       "--wait=10")
-        self.fleet.tell(f"   rekey: {call.status} {call.err!r}")
+        """Tries again while other faults keep alpha from signing a new key."""
+        for pause in 0, 10, 10, 10:
+            time.sleep(pause)
+            if "use only the newest network key" in self.fleet.rekey(wait=10).err:
+                self.key_changes += 1
+                break
         yield

@@ -30,11 +30,13 @@ LARGEST_STORE = max(mib for _, mib, _ in LAYOUT.values()) << 20
 PREAMBLE = 'cd "$1"; [ ! -e failing ] || exit 75\n'
 SCRIPTS = {
     "worker": "cat >>seen/worker",
-    "message": r"""printf '{"origin":"%s","incarnation":%s,"seq":%s,"data":"%s"}\n' \
-        "$SEEDPEER_ORIGIN" "$SEEDPEER_INCARNATION" "$SEEDPEER_SEQ" "$(cat)" >>seen/hook""",
+    "message": r"""printf '{"origin":"%s","incarnation":%s,"seq":%s,"time_ms":%s,"data":"%s"}\n' \
+        "$SEEDPEER_ORIGIN" "$SEEDPEER_INCARNATION" "$SEEDPEER_SEQ" "$SEEDPEER_TIME_MS" \
+        "$(cat)" >>seen/hook""",
     "value": """key=$SEEDPEER_VALUE_KEY
         [ "$key" != file~site ] || exec ../bin/peer -c disk/etc/config.ini \\
             download --mirror site disk/www
+        while [ -e held ]; do sleep 0.5; done
         hash=$(sha256sum); hash=${hash%% *}
         [ -z "$SEEDPEER_VALUE_DELETED" ] || hash=deleted
         echo "$hash" >disk/app/incoming; sync disk/app/incoming
@@ -46,7 +48,9 @@ SCRIPTS = {
         dd if=seen/batch of=seen/orders bs=1M oflag=append conv=notrunc status=none""",
 }
 LOST = r"""cd "$1"
-if [ -z "$SEEDPEER_FIRST" ]; then echo '{"event":"missed"}'; else
+if [ -z "$SEEDPEER_FIRST" ]; then
+    printf '{"event":"missed","from_ms":%s,"to_ms":%s}\n' "$SEEDPEER_FROM_MS" "$SEEDPEER_TO_MS"
+else
     printf '{"event":"gap","origin":"%s","incarnation":%s,"first":%s,"last":%s}\n' \
         "$SEEDPEER_ORIGIN" "$SEEDPEER_INCARNATION" "$SEEDPEER_FIRST" "$SEEDPEER_LAST"
 fi >>seen/hook
@@ -80,7 +84,6 @@ class Fleet:
         self.alpha, self.beta, self.gamma, *self.shops = self.machines
         self.namesake = self.add_machine("beta", "namesake", SPARE)
         self.namesake.parts = ["daemon"]
-        self.flooded_until = 0  # a flood may have evicted the messages before this time
         cleanup.callback(self.switch_off)
 
     def tell(self, text):
@@ -137,9 +140,14 @@ class Fleet:
             (machine.etc / "draft").rename(machine.etc / "reserved-names")
             machine.disk.sync()
 
-    def supervise(self):
+    def rekey(self, wait):
+        call = self.alpha.deploy("rekey", "--since=now", f"--sign={self.signer}", f"--wait={wait}")
+        self.tell(f"   rekey: {call.status} {call.err!r}")
+        return call
+
+    def supervise(self, is_calm):
         for machine in self.machines:
-            machine.supervise()
+            machine.supervise(is_calm)
 
     def switch_off(self):
         for machine in *self.machines, self.namesake:

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import statistics
 import subprocess
 import time
 
@@ -14,7 +15,8 @@ from build_helpers import ROOT
 
 PROMTOOL = shutil.which("promtool", path=f"{os.environ['PATH']}:{ROOT}/build/promtool/usr/bin")
 WINDOW = 20  # seconds in which nothing may move
-KEPT_SECONDS = 60  # with the window, longer than a queue of posts keeps an idle connection
+SAMPLES = 5  # in a window; their median ignores a connection that comes and goes
+KEPT_SECONDS = 75  # for which a queue of posts keeps an idle connection
 AT_REST = {
     **dict.fromkeys("unacknowledged posts_waiting post_queues_failing files_missing values_waiting "
                     "values_failed values_full unknown_values machines_absent failing_queries "
@@ -28,7 +30,8 @@ STANDING = ("published delivered duplicates recovered lost getdata_sent hooks_ru
 # The window of these small stores is short indeed.
 TRUE_ALERTS = "SeedpeerShortWindow"
 # Which machines are neighbors, and through which seed, changes what each process needs.
-MARGIN = {"threads": 4, "descriptors": 5, "bytes a second": 1000, "CPU ms a second": 10}
+MARGIN = {"threads": 4, "descriptors": 5, "open files": 0, "sockets besides links": 0,
+          "bytes a second": 600, "CPU ms a second": 10}
 
 
 def gauges(fleet):
@@ -49,6 +52,8 @@ def tables(fleet):
 
 
 def diagnoses(fleet):
+    if len({(machine.etc / "key").read_text() for machine in fleet.machines}) > 1:
+        yield "the machines have different network keys"
     for machine in fleet.machines:
         doctor = machine.peer("doctor", user=[])
         if doctor.status != 0:
@@ -97,11 +102,29 @@ def services(fleet):
     return groups
 
 
-def relayed_links(fleet):
-    """A link passes through a seed if a shop has not dialed it. Chance decides which end dials."""
-    listings = [shop.peer("to", "peers", "--json") for shop in fleet.shops]
-    assert all(listing.status == 0 for listing in listings), listings
-    return sum(not link["dialed"] for listing in listings for link in listing.rows())
+def holdings(pids):
+    targets = [target for pid in pids for target in procfs.descriptors(pid).values()]
+    return {"threads": sum(len(procfs.entries(pid, "task")) for pid in pids),
+            "descriptors": len(targets),
+            "open files": sum(target.startswith("/") for target in targets),
+            "sockets besides links": sum(target.startswith("socket:") for target in targets)}
+
+
+def census(fleet):
+    """Chance decides which machines are linked, and which end has dialed. If a shop has not,
+    a seed carries the link, on two connections. These do not count."""
+    figures = {}
+    for name, group in services(fleet).items():
+        pids = [pid for process in group for pid in procfs.family(process.pid)]
+        figures |= {(name, unit): count for unit, count in holdings(pids).items()}
+    for machine in fleet.machines:
+        listing = machine.peer("to", "peers", "--json")
+        assert listing.status == 0, listing
+        figures[f"the daemon of {machine}", "sockets besides links"] -= len(listing.rows())
+        relayed = sum(machine in fleet.shops and not link["dialed"] for link in listing.rows())
+        for unit in "threads", "descriptors", "sockets besides links":
+            figures["all seeds", unit] -= 2 * relayed
+    return figures
 
 
 def usage(fleet):
@@ -112,18 +135,13 @@ def usage(fleet):
         return lines | {(name, "CPU ms a second"): 1000 * sum(map(cpu_seconds, group))
                         for name, group in services(fleet).items()}
 
-    before, began, held = totals(), time.monotonic(), collections.defaultdict(list)
-    while time.monotonic() - began < WINDOW:
-        for name, group in services(fleet).items():
-            pids = [pid for process in group for pid in procfs.family(process.pid)]
-            for unit, folder in ("threads", "task"), ("descriptors", "fd"):
-                held[name, unit].append(sum(len(procfs.entries(pid, folder)) for pid in pids))
-        time.sleep(2)
+    before, began, samples = totals(), time.monotonic(), []
+    for _ in range(SAMPLES):
+        samples.append(census(fleet))
+        time.sleep(WINDOW / SAMPLES)
     seconds = time.monotonic() - began
-    rates = {key: round((total - before[key]) / seconds) for key, total in totals().items()}
-    figures = rates | {key: min(counts) for key, counts in held.items()}
-    for unit in "threads", "descriptors":
-        figures["all seeds", unit] -= 2 * relayed_links(fleet)  # each has two connections
+    figures = {key: round((total - before[key]) / seconds) for key, total in totals().items()}
+    figures |= {key: statistics.median(sample[key] for sample in samples) for key in samples[0]}
     for unit in MARGIN:
         fleet.tell(f"{unit}: {({owner: n for (owner, of), n in figures.items() if of == unit})}")
     return figures

@@ -173,7 +173,9 @@ class Machine:
         for part in reversed(parts):
             process = self.services.pop(part)
             status = process.ends(seconds=120)
-            assert status == 0 or part in ("agent", "worker"), f"{process.name}: status {status}"
+            # A client may have just given up, or not yet handle the signal.
+            is_excused = part in ("agent", "worker") and (status > 0 or status == -signal.SIGTERM)
+            assert status == 0 or is_excused, f"{process.name}: status {status}"
             if self.full_since is not None:
                 self.note_crash([part])
 
@@ -199,8 +201,9 @@ class Machine:
                 with open(self.seen / consumer, "a") as record:
                     record.write('{"event":"interrupted"}\n')
 
-    def supervise(self):
-        """Restarts the clients that have given up. A daemon or seed must never end by itself."""
+    def supervise(self, is_calm):
+        """Restarts the clients that have given up. A daemon or seed must never end by itself,
+        and in the calm only a worker whose command has failed."""
         if not self.power.acquire(blocking=False):
             return
         try:
@@ -208,6 +211,7 @@ class Machine:
                 if (status := process.popen.poll()) is not None:
                     text = f"{process.name} ended with {status}: {process.err()[-300:]!r}"
                     assert part in ("agent", "worker") and status > 0, text
+                    assert not is_calm or "ended with status 75" in process.err(), text
                     self.fleet.tell(text)
                     if self.full_since is not None:
                         self.note_crash([part])

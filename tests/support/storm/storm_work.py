@@ -10,16 +10,21 @@ import dataclasses
 import hashlib
 import itertools
 import json
+import math
 import random
 import re
 import shutil
 import threading
+import time
 
+from net import wait_until
 from owners import OFFICE
+from storm_fleet import LARGEST_STORE
 from storm_machine import AS_DAEMON
 
 REFUSAL = re.compile(r"(?<!perhaps )not (published|written|queued)")
 ONE_COPY = re.compile(r"queued|not on this machine's disk|reader's memory")
+APPLIED = ["--applied", "--all", "--json"]
 NOT_RUN = {"unreachable", "absent", "unsupported", "no-handler", "busy", "expired", "restarted",
            "refused", "skipped"}
 
@@ -28,7 +33,7 @@ class Work:
     def __init__(self, fleet):
         self.fleet, self.numbers = fleet, itertools.count(1)
         self.untrue = []  # results that were wrong at the time of their call
-        self.counts = collections.Counter()
+        self.counts, self.receipts = collections.Counter(), 0
 
     def record(self, call, what):
         self.counts[call.status == 0] += 1
@@ -51,17 +56,59 @@ class Work:
     def repeat(self, chance):
         pass
 
+    def end_round(self):
+        """Runs when the fleet has settled."""
+        assert self.untrue == []
+
 
 def is_refused(call):
     return call.status > 0 and REFUSAL.search(call.err)
 
 
 class Messages(Work):
-    """Each machine has two consumers: a worker and a hook."""
+    """Each machine has two consumers of jobs: a worker and a hook."""
+
+    BULK_BYTES = 30_000
 
     def __init__(self, fleet):
         super().__init__(fleet)
         self.users, self.sent = [(machine, 3) for machine in fleet.machines], {}
+        self.bulk, self.flooded_until = set(), 0
+
+    def flood(self, machine, chance):
+        """Publishes more than any store holds. That may evict jobs until the fleet has settled."""
+        size = self.BULK_BYTES
+        lines = [chance.choice(["." * size, chance.randbytes(size // 2).hex()])
+                 for _ in range(LARGEST_STORE * 5 // 4 // size)]
+        self.bulk.update(lines)
+        self.flooded_until = math.inf
+        return self.record(machine.peer("send", "--topic=bulk", "--wait=20",
+                                        data="\n".join(lines).encode()), "a flood")
+
+    def fill_stores(self, chance):
+        """Also proves that compression is on, and makes a stopped daemon miss some jobs."""
+        alpha, (_, absent, compressing) = self.fleet.alpha, self.fleet.shops
+        absent.stop(["daemon"])
+        before = {machine: machine.status() for machine in self.fleet.machines
+                  if machine not in (alpha, absent)}
+
+        def growth(machine, *names):
+            return sum(machine.status()[name] - before[machine][name] for name in names)
+
+        assert all(self.act(alpha, chance).status == 0 for _ in range(5))
+        assert self.flood(alpha, chance).status == 0
+        wait_until(lambda: all(growth(machine, "delivered", "lost") * self.BULK_BYTES
+                               > LARGEST_STORE for machine in before), 120, "all stores are full")
+        absent.start(["daemon"])
+        copies = growth(compressing, "delivered", "duplicates")
+        assert growth(compressing, "bytes_in") < 0.8 * copies * self.BULK_BYTES
+
+    def end_round(self):
+        super().end_round()
+        self.flooded_until = min(self.flooded_until, time.monotonic())
+        for machine in self.fleet.beta, self.fleet.shops[0]:  # which compress
+            stored = set(machine.peer("receive", "--topic=bulk", "--wait=2").out.splitlines())
+            assert not stored - self.bulk, f"{machine} has a message that nobody has sent"
 
     def act(self, machine, chance):
         text = str(next(self.numbers))
@@ -87,19 +134,20 @@ class Messages(Work):
                 if text not in got and self.is_owed(call):
                     if not is_reported(places.get(text), events):
                         yield f"{consumer} has neither message {text} nor a report of its loss"
-                    elif call.began > self.fleet.flooded_until:
+                    elif call.began > self.flooded_until:
                         yield f"{consumer} has lost message {text} in a round without a flood"
             yield from (f"{consumer} got message {text} again" for text in repeats(events))
 
 
 def is_reported(message, events):
     """If no consumer has the message, its place is unknown, and any gap may be its report."""
-    def covers(gap):
-        same_run = all(gap[field] == message[field] for field in ("origin", "incarnation"))
-        return same_run and gap["first"] <= message["seq"] <= gap["last"]
-    return any(event.get("event") == "missed"
-               or event.get("event") == "gap" and (message is None or covers(event))
-               for event in events)
+    def covers(report):
+        if report["event"] == "missed":
+            return report["from_ms"] <= message["time_ms"] <= report["to_ms"]
+        same_run = all(report[field] == message[field] for field in ("origin", "incarnation"))
+        return same_run and report["first"] <= message["seq"] <= report["last"]
+    return any(message is None or covers(event)
+               for event in events if event.get("event") in ("gap", "missed"))
 
 
 def repeats(events):
@@ -134,8 +182,9 @@ class Posts(Work):
                          chance.choice(["command", "command", "confirm", "http"]))
 
     def act_everywhere(self, chance):
-        return [self.post(machine, *target, ["good"], "confirm")
-                for machine in self.fleet.machines for target in self.targets]
+        return [self.post(machine, name, collector, ["good"] + ["bad"] * (name == "orders"),
+                          "confirm")
+                for machine in self.fleet.machines for name, collector in self.targets]
 
     def post_backlog(self, machine, chance):
         """It exceeds the smallest queue."""
@@ -189,7 +238,7 @@ class Posts(Work):
                               for posts in (stored, rejected * (name == "orders")))
                 yield from (f"{name} from {machine} for {collector}: {text}" for text
                             in queue_problems(self.sent[machine, name, collector], own, aside,
-                                              machine, collector))
+                                              machine, collector, file.startswith("disk/")))
 
 
 def is_bad(text):
@@ -200,7 +249,11 @@ def number_of(text):
     return int(text.split()[0])
 
 
-def queue_problems(sent, stored, rejected, sender, collector):
+def follows(periods, call):
+    return call is not None and any(end > call.began for _, end in periods)
+
+
+def queue_problems(sent, stored, rejected, sender, collector, is_on_disk):
     """Posts are synced, so only a restore may lose one: that of its sender, or, with a report,
     that of its collector if the sender had no room to keep it."""
     first = {}
@@ -211,15 +264,17 @@ def queue_problems(sent, stored, rejected, sender, collector):
             yield f"post {number_of(post['data'])} came again with another id"
     order = list(dict.fromkeys(number_of(post["data"]) for post in stored))
     yield from (f"post {b} came after {a}" for a, b in itertools.pairwise(order) if b < a)
-    if len(stored) > len(order) and not (collector.forgotten or sender.restored):
-        yield "posts came twice without a cause"
+    for text, count in collections.Counter(post["data"] for post in stored).items():
+        if count > 1 and not follows(collector.forgotten + sender.restored, sent.get(text)):
+            yield f"post {number_of(text)} came twice without a cause"
     gaps = [number_of(text) for text, post in first.items() if post.get("after_gap")]
-    may_lose = collector.restored and sender.lacked_room
     if gaps and not (collector.restored or sender.restored):
         yield f"post {gaps[0]} has after_gap without a cause"
     for text, call in sent.items():
         is_kept = call.status in (0, 3) and not sender.has_undone(call)
-        if is_kept and text not in first and not (may_lose and number_of(text) < max([0, *gaps])):
+        may_be_lost = (sender.lacked_room and follows(collector.restored, call)
+                       and (is_on_disk or is_bad(text)) and number_of(text) < max([0, *gaps]))
+        if is_kept and text not in first and not may_be_lost:
             yield f"post {number_of(text)} is missing"
 
 
@@ -272,8 +327,12 @@ class Replicated(Work):
     def act(self, machine, chance):
         return self.change(machine, self.key_for(machine, chance), chance)
 
-    def change(self, machine, key, chance):
-        options = chance.choice([[], [], ["--applied", "--all", "--json", "--wait=8"]])
+    def act_everywhere(self, chance):
+        return [self.change(machine, self.key_for(machine, chance), chance, [*APPLIED, "--wait=60"])
+                for machine, _ in self.users]
+
+    def change(self, machine, key, chance, options=None):
+        options = options or chance.choice([[], [], [*APPLIED, "--wait=8"]])
         write = self.write(machine, key, options, chance)
         self.writes[key].append(write)
         # A receipt is a claim, so the namesake gives them under beta's name.
@@ -289,6 +348,7 @@ class Replicated(Work):
         if not machine.power.acquire(blocking=False):
             return  # a fault may be changing its disk
         try:
+            self.receipts += 1
             if self.installed(machine, key) != write.content and not machine.has_undone(write.call):
                 self.untrue.append(f"{machine} has not applied {key} = {write.content[:8]}")
         finally:
@@ -318,8 +378,19 @@ class Values(Replicated):
         super().__init__(fleet, fleet.machines, 4)
 
     def key_for(self, machine, chance):
-        prefix = chance.choice(["app", OFFICE.name]) if machine is self.fleet.alpha else "app"
-        return f"{prefix}.{machine}.{chance.randrange(3)}"
+        keys = [f"app.{machine}.{number}" for number in range(3)]
+        if machine is self.fleet.alpha:
+            keys += [f"{OFFICE.name}.tea", f"{OFFICE.name}.jam"]
+        return chance.choice(keys)
+
+    def act_everywhere(self, chance):
+        """Ends with a write whose hook is held up on one machine, which must give no receipt."""
+        calls, held = super().act_everywhere(chance), self.fleet.gamma.directory / "held"
+        held.touch()
+        call = self.fleet.alpha.peer("put", "app.held", next(self.numbers), *APPLIED, "--wait=5")
+        held.unlink()
+        assert call.status == 1, call
+        return calls
 
     def write(self, machine, key, options, chance):
         if chance.random() < 0.2:
