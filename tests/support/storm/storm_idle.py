@@ -29,9 +29,8 @@ STANDING = ("published delivered duplicates recovered lost getdata_sent hooks_ru
             "incarnation").split()
 # The window of these small stores is short indeed.
 TRUE_ALERTS = "SeedpeerShortWindow"
-# Which machines are neighbors, and through which seed, changes what each process needs.
-MARGIN = {"threads": 4, "descriptors": 5, "open files": 0, "sockets besides links": 0,
-          "bytes a second": 600, "CPU ms a second": 10}
+# Threads and traffic depend on which machines are neighbors. A dial a minute is within the margin.
+MARGIN = {"threads": 4, "descriptors": 0, "bytes a second": 600, "CPU ms a second": 10}
 
 
 def gauges(fleet):
@@ -102,27 +101,20 @@ def services(fleet):
     return groups
 
 
-def holdings(pids):
-    targets = [target for pid in pids for target in procfs.descriptors(pid).values()]
-    return {"threads": sum(len(procfs.entries(pid, "task")) for pid in pids),
-            "descriptors": len(targets),
-            "open files": sum(target.startswith("/") for target in targets),
-            "sockets besides links": sum(target.startswith("socket:") for target in targets)}
-
-
 def census(fleet):
     """Chance decides which machines are linked, and which end has dialed. If a shop has not,
     a seed carries the link, on two connections. These do not count."""
     figures = {}
     for name, group in services(fleet).items():
         pids = [pid for process in group for pid in procfs.family(process.pid)]
-        figures |= {(name, unit): count for unit, count in holdings(pids).items()}
+        for unit, folder in ("threads", "task"), ("descriptors", "fd"):
+            figures[name, unit] = sum(len(procfs.entries(pid, folder)) for pid in pids)
     for machine in fleet.machines:
         listing = machine.peer("to", "peers", "--json")
         assert listing.status == 0, listing
-        figures[f"the daemon of {machine}", "sockets besides links"] -= len(listing.rows())
+        figures[f"the daemon of {machine}", "descriptors"] -= len(listing.rows())
         relayed = sum(machine in fleet.shops and not link["dialed"] for link in listing.rows())
-        for unit in "threads", "descriptors", "sockets besides links":
+        for unit in "threads", "descriptors":
             figures["all seeds", unit] -= 2 * relayed
     return figures
 
