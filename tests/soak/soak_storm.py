@@ -3,7 +3,7 @@
 In each round, the users of storm_work.py work while every fault of storm_faults.py strikes. Then
 all that was promised must have arrived, and gauges, `doctor` and `deploy check` must show a healthy
 fleet, without a restart. At the end, each kind of call must succeed at once, no alert may fire,
-and threads, descriptors, CPU time and traffic must be as before the faults.
+and threads, descriptors, CPU time and traffic must be within the margins of storm_idle.py.
 
 SEEDS="3 17" selects the plans; a plan fixes the faults, but not the timing. ROUNDS=N sets their
 length. After a failure, read the file `story` in the test's directory, and then the logs beside it.
@@ -87,6 +87,9 @@ class Storm:
                 self.calm.set()
         for task in tasks:
             task.result()
+        for machine in self.fleet.machines:
+            machine.wait_ready()
+        time.sleep(2)  # a client may be giving up just as its daemon returns
         self.fleet.supervise(is_calm=False)
         self.fleet.tell("** calm")
 
@@ -124,7 +127,7 @@ class Storm:
         self.settle()
 
     def warm_up(self):
-        """Uses each feature once, so that what it keeps open is part of the baseline."""
+        """Does each kind of work, so that what it keeps open is part of the baseline."""
         self.fleet.boot()
         self.settle()
         assert self.fleet.rekey(wait=120).status == 0

@@ -144,6 +144,7 @@ class Rest:
 
     def __init__(self, fleet):
         self.fleet = fleet
+        scrape(fleet)  # what that keeps open is no leak
         time.sleep(KEPT_SECONDS)
         self.baseline = usage(fleet)
 

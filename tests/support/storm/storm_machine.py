@@ -202,8 +202,8 @@ class Machine:
                     record.write('{"event":"interrupted"}\n')
 
     def supervise(self, is_calm):
-        """Restarts the clients that have given up. A daemon or seed must never end by itself,
-        and in the calm only a worker whose command has failed."""
+        """Restarts the clients that have given up. A daemon or seed must never end by itself.
+        In the calm, only a worker whose command has failed may end."""
         if not self.power.acquire(blocking=False):
             return
         try:

@@ -1,8 +1,9 @@
 """What the users of soak_storm.py do, and what each result has promised them.
 
 A kind of work has `users`, pairs of a machine and its mean pause in seconds; `act`, which makes one
-call and returns it; `repeat`, the steps that the manual asks for after faults; and `problems`,
-which yields what is missing or untrue now.
+call and returns it; `act_everywhere`, whose calls must succeed in a healthy fleet; `repeat`, the
+steps that the manual asks for after faults; `problems`, which yields what is missing or untrue now;
+and `end_round`, for checks that need a settled fleet.
 """
 
 import collections
@@ -34,6 +35,7 @@ class Work:
         self.fleet, self.numbers = fleet, itertools.count(1)
         self.untrue = []  # results that were wrong at the time of their call
         self.counts, self.receipts = collections.Counter(), 0
+        self.round_ends = []
 
     def record(self, call, what):
         self.counts[call.status == 0] += 1
@@ -57,8 +59,13 @@ class Work:
         pass
 
     def end_round(self):
-        """Runs when the fleet has settled."""
         assert self.untrue == []
+        self.round_ends.append(time.monotonic())
+
+    def follows(self, periods, call):
+        """Whether one of these faults came after the call, and in the same round."""
+        last = min((end for end in self.round_ends if end > call.began), default=math.inf)
+        return any(call.began < end < last for _, end in periods)
 
 
 def is_refused(call):
@@ -88,7 +95,7 @@ class Messages(Work):
     def fill_stores(self, chance):
         """Also proves that compression is on, and makes a stopped daemon miss some jobs."""
         alpha, (_, absent, compressing) = self.fleet.alpha, self.fleet.shops
-        absent.stop(["daemon"])
+        absent.stop(["daemon", "worker"])
         before = {machine: machine.status() for machine in self.fleet.machines
                   if machine not in (alpha, absent)}
 
@@ -100,14 +107,20 @@ class Messages(Work):
         wait_until(lambda: all(growth(machine, "delivered", "lost") * self.BULK_BYTES
                                > LARGEST_STORE for machine in before), 120, "all stores are full")
         absent.start(["daemon"])
+        absent.wait_ready()
+        absent.start(["worker"])
         copies = growth(compressing, "delivered", "duplicates")
         assert growth(compressing, "bytes_in") < 0.8 * copies * self.BULK_BYTES
 
     def end_round(self):
         super().end_round()
         self.flooded_until = min(self.flooded_until, time.monotonic())
+        if not self.bulk:
+            return
         for machine in self.fleet.beta, self.fleet.shops[0]:  # which compress
-            stored = set(machine.peer("receive", "--topic=bulk", "--wait=2").out.splitlines())
+            call = machine.peer("receive", "--topic=bulk", "--wait=5")
+            stored = set(call.out.splitlines())
+            assert call.status == 0 and stored, call.err
             assert not stored - self.bulk, f"{machine} has a message that nobody has sent"
 
     def act(self, machine, chance):
@@ -236,9 +249,34 @@ class Posts(Work):
             for machine in self.fleet.machines:
                 own, aside = ([post for post in posts if post["machine"] == machine.name]
                               for posts in (stored, rejected * (name == "orders")))
-                yield from (f"{name} from {machine} for {collector}: {text}" for text
-                            in queue_problems(self.sent[machine, name, collector], own, aside,
-                                              machine, collector, file.startswith("disk/")))
+                problems = self.queue_problems(self.sent[machine, name, collector], own, aside,
+                                               machine, collector, file.startswith("disk/"))
+                yield from (f"{name} from {machine} for {collector}: {text}" for text in problems)
+
+    def queue_problems(self, sent, stored, rejected, sender, collector, is_on_disk):
+        """Posts are synced, so only a restore may lose one: that of its sender, or, with a
+        report, that of its collector if the sender had no room to keep it."""
+        first = {}
+        for post in stored + rejected:
+            if post["data"] not in sent or is_refused(sent[post["data"]]):
+                yield f"post {number_of(post['data'])} was never queued"
+            elif first.setdefault(post["data"], post)["id"] != post["id"]:
+                yield f"post {number_of(post['data'])} came again with another id"
+        order = list(dict.fromkeys(number_of(post["data"]) for post in stored))
+        yield from (f"post {b} came after {a}" for a, b in itertools.pairwise(order) if b < a)
+        for text, count in collections.Counter(post["data"] for post in stored).items():
+            causes = collector.forgotten + sender.restored
+            if count > 1 and text in sent and not self.follows(causes, sent[text]):
+                yield f"post {number_of(text)} came twice without a cause"
+        gaps = [number_of(text) for text, post in first.items() if post.get("after_gap")]
+        if gaps and not (collector.restored or sender.restored):
+            yield f"post {gaps[0]} has after_gap without a cause"
+        for text, call in sent.items():
+            is_kept = call.status in (0, 3) and not sender.has_undone(call)
+            is_erased = self.follows(collector.restored, call) and (is_on_disk or is_bad(text))
+            may_be_lost = is_erased and sender.lacked_room and number_of(text) < max([0, *gaps])
+            if is_kept and text not in first and not may_be_lost:
+                yield f"post {number_of(text)} is missing"
 
 
 def is_bad(text):
@@ -247,35 +285,6 @@ def is_bad(text):
 
 def number_of(text):
     return int(text.split()[0])
-
-
-def follows(periods, call):
-    return call is not None and any(end > call.began for _, end in periods)
-
-
-def queue_problems(sent, stored, rejected, sender, collector, is_on_disk):
-    """Posts are synced, so only a restore may lose one: that of its sender, or, with a report,
-    that of its collector if the sender had no room to keep it."""
-    first = {}
-    for post in stored + rejected:
-        if post["data"] not in sent or is_refused(sent[post["data"]]):
-            yield f"post {number_of(post['data'])} was never queued"
-        elif first.setdefault(post["data"], post)["id"] != post["id"]:
-            yield f"post {number_of(post['data'])} came again with another id"
-    order = list(dict.fromkeys(number_of(post["data"]) for post in stored))
-    yield from (f"post {b} came after {a}" for a, b in itertools.pairwise(order) if b < a)
-    for text, count in collections.Counter(post["data"] for post in stored).items():
-        if count > 1 and not follows(collector.forgotten + sender.restored, sent.get(text)):
-            yield f"post {number_of(text)} came twice without a cause"
-    gaps = [number_of(text) for text, post in first.items() if post.get("after_gap")]
-    if gaps and not (collector.restored or sender.restored):
-        yield f"post {gaps[0]} has after_gap without a cause"
-    for text, call in sent.items():
-        is_kept = call.status in (0, 3) and not sender.has_undone(call)
-        may_be_lost = (sender.lacked_room and follows(collector.restored, call)
-                       and (is_on_disk or is_bad(text)) and number_of(text) < max([0, *gaps]))
-        if is_kept and text not in first and not may_be_lost:
-            yield f"post {number_of(text)} is missing"
 
 
 class Queries(Work):
@@ -389,7 +398,8 @@ class Values(Replicated):
         held.touch()
         call = self.fleet.alpha.peer("put", "app.held", next(self.numbers), *APPLIED, "--wait=5")
         held.unlink()
-        assert call.status == 1, call
+        results = {row["name"]: row["result"] for row in call.rows()}
+        assert call.status == 1 and results["gamma"] != "applied", call
         return calls
 
     def write(self, machine, key, options, chance):
