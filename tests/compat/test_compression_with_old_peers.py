@@ -3,7 +3,7 @@
 import sys
 
 import pytest
-from compression import keyed_machine, travels_compressed
+from compression_helpers import keyed_machine, travels_compressed
 from journal_host import bulk
 from machine_helpers import as_input, is_listed
 from net import PEER, wait_until

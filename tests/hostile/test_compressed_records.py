@@ -4,7 +4,7 @@ import struct
 
 import pytest
 from client import Conn, frame
-from compression import keyed_machine, travels_compressed
+from compression_helpers import keyed_machine, travels_compressed
 from machine_helpers import gather
 from noise import RECORD_MAX, TAG
 

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from build_helpers import CC
 from client import frame
-from compression import keyed_machine, travels_compressed
+from compression_helpers import keyed_machine, travels_compressed
 from journal_host import bulk
 from machine_helpers import as_input, gather, machine
 from post_batches import collected
