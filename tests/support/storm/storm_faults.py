@@ -118,8 +118,11 @@ class Faults:
         self.fleet.tell(f"   of {machine}: {offset} s")
         machine.had_wrong_clock = True
         machine.set_clock(offset)
+        began = time.monotonic()
         yield
         machine.set_clock(0)
+        if offset < -30 * DAY:
+            machine.misdated.append((began, time.monotonic()))
 
     @contextlib.contextmanager
     def failing_programs(self, machine, chance):

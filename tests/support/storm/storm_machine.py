@@ -91,6 +91,7 @@ class Machine:
         self.spawning, self.is_on = threading.Lock(), False
         self.forgotten = []  # periods whose unsynced writes it may have lost
         self.restored = []  # periods whose synced writes it has lost too
+        self.misdated = []  # periods whose messages a later start drops, by `[store] max_age`
         self.full_since, self.had_wrong_clock, self.lacked_room = None, False, False
         self.make_folders()
 

@@ -21,7 +21,7 @@ import time
 from net import wait_until
 from owners import OFFICE
 from storm_fleet import LARGEST_STORE
-from storm_machine import AS_DAEMON
+from storm_machine import AS_DAEMON, overlaps
 
 REFUSAL = re.compile(r"(?<!perhaps )not (published|written|queued)")
 ONE_COPY = re.compile(r"queued|not on this machine's disk|reader's memory")
@@ -49,8 +49,11 @@ class Work:
         others = [other for other in (*self.fleet.machines, self.fleet.namesake)
                   if other is not call.machine]
         is_elsewhere = not ONE_COPY.search(call.err) and not any(
-            other.has_forgotten(call) for other in others)
-        return call.status == 0 and (is_elsewhere or not call.machine.has_forgotten(call))
+            self.has_forgotten(other, call) for other in others)
+        return call.status == 0 and (is_elsewhere or not self.has_forgotten(call.machine, call))
+
+    def has_forgotten(self, machine, call):
+        return machine.has_forgotten(call)
 
     def act_everywhere(self, chance):
         return [self.act(machine, chance) for machine, _ in self.users]
@@ -62,10 +65,12 @@ class Work:
         assert self.untrue == []
         self.round_ends.append(time.monotonic())
 
+    def round_end(self, call):
+        return min((end for end in self.round_ends if end > call.began), default=math.inf)
+
     def follows(self, periods, call):
         """Whether one of these faults came after the call, and in the same round."""
-        last = min((end for end in self.round_ends if end > call.began), default=math.inf)
-        return any(call.began < end < last for _, end in periods)
+        return any(call.began < end < self.round_end(call) for _, end in periods)
 
 
 def is_refused(call):
@@ -81,6 +86,9 @@ class Messages(Work):
         super().__init__(fleet)
         self.users, self.sent = [(machine, 3) for machine in fleet.machines], {}
         self.bulk, self.flooded_until = set(), 0
+
+    def has_forgotten(self, machine, call):
+        return machine.has_forgotten(call) or overlaps(machine.misdated, call)
 
     def flood(self, machine, chance):
         """Publishes more than any store holds. That may evict jobs until the fleet has settled."""
@@ -253,6 +261,16 @@ class Posts(Work):
                                                machine, collector, file.startswith("disk/"))
                 yield from (f"{name} from {machine} for {collector}: {text}" for text in problems)
 
+    def may_repeat(self, sent, text, sender, collector):
+        """A queue saves what is handled only with its next post, so until then a snapshot has
+        handled posts as waiting."""
+        call = sent[text]
+        handled = self.round_end(call)
+        saved = min((later.ended for later in sent.values()
+                     if later.status == 0 and later.began > handled), default=math.inf)
+        return self.follows(collector.forgotten, call) or any(
+            taken < saved and call.began < end for taken, end in sender.restored)
+
     def queue_problems(self, sent, stored, rejected, sender, collector, is_on_disk):
         """Posts are synced, so only a restore may lose one: that of its sender, or, with a
         report, that of its collector if the sender had no room to keep it."""
@@ -265,8 +283,7 @@ class Posts(Work):
         order = list(dict.fromkeys(number_of(post["data"]) for post in stored))
         yield from (f"post {b} came after {a}" for a, b in itertools.pairwise(order) if b < a)
         for text, count in collections.Counter(post["data"] for post in stored).items():
-            causes = collector.forgotten + sender.restored
-            if count > 1 and text in sent and not self.follows(causes, sent[text]):
+            if count > 1 and text in sent and not self.may_repeat(sent, text, sender, collector):
                 yield f"post {number_of(text)} came twice without a cause"
         gaps = [number_of(text) for text, post in first.items() if post.get("after_gap")]
         if gaps and not (collector.restored or sender.restored):
