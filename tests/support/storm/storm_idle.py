@@ -12,6 +12,7 @@ import time
 import procfs
 from agent_fleet import cpu_seconds
 from build_helpers import ROOT
+from local_host import ask_status
 
 PROMTOOL = shutil.which("promtool", path=f"{os.environ['PATH']}:{ROOT}/build/promtool/usr/bin")
 WINDOW = 20  # seconds in which nothing may move
@@ -102,9 +103,9 @@ def services(fleet):
 
 
 def census(fleet):
-    """Chance decides which machines are linked, and which end has dialed. If a shop has not,
-    a seed carries the link, on two connections. These do not count."""
-    figures = {}
+    """Chance decides which machines are linked, and which links a seed carries, on two
+    connections each. These do not count."""
+    figures, link_ends = {}, 0
     for name, group in services(fleet).items():
         pids = [pid for process in group for pid in procfs.family(process.pid)]
         for unit, folder in ("threads", "task"), ("descriptors", "fd"):
@@ -113,9 +114,11 @@ def census(fleet):
         listing = machine.peer("to", "peers", "--json")
         assert listing.status == 0, listing
         figures[f"the daemon of {machine}", "descriptors"] -= len(listing.rows())
-        relayed = sum(machine in fleet.shops and not link["dialed"] for link in listing.rows())
-        for unit in "threads", "descriptors":
-            figures["all seeds", unit] -= 2 * relayed
+        link_ends += len(listing.rows())
+    splices = sum(ask_status(server.directory / f"run/seed-{server}.sock")["relay_splices"]
+                  for server in fleet.machines if "seed" in server.parts)
+    for unit in "threads", "descriptors":
+        figures["all seeds", unit] -= min(2 * splices, link_ends)
     return figures
 
 
