@@ -239,7 +239,8 @@ def test_a_neighbor_is_told_bye(net):
 
 @pytest.mark.sanitize
 def test_a_peer_under_load_leaves_within_two_seconds(net):
-    net.start_seeds(3, seed__verify_retry="1h")
+    # Of three seeds, a slow one could list the peer without the peer's knowledge.
+    net.start_seeds(2, seed__verify_retry="1h")
     peers = net.peers(3, "--receive", wait=True)
     sender = net.peer("--send", stdin=subprocess.PIPE, expect=None)
     stop = threading.Event()
