@@ -78,9 +78,9 @@ class Storm:
             tasks, end = [pool.submit(*job) for job in jobs], time.monotonic() + ROUND_SECONDS
             try:
                 while wait(tasks, timeout=2).not_done:
-                    self.fleet.supervise(is_calm=False)
                     for task in tasks:
                         assert not task.done() or task.result() is None
+                    self.fleet.supervise(is_calm=False)
                     if time.monotonic() > end:
                         self.calm.set()
             finally:

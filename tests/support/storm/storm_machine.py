@@ -59,7 +59,8 @@ def signal_all(pids, number):
 class SnapshotDisk(Disk):
     def save(self, name):
         """Copies what the device has now, without the kernel's cache."""
-        run(["cp", "--sparse=always", str(self.image), str(self.pool / name)])
+        subprocess.run(["cp", "--sparse=always", self.image, self.pool / name], check=True,
+                       timeout=COMMAND_SECONDS)
 
     def save_synced(self, name):
         run(["fsfreeze", "--freeze", str(self.path)])
