@@ -106,6 +106,7 @@ def test_the_quick_build_adopts_only_current_objects_of_a_plain_make(net, how, c
         (tree / f"src/base/{name}.h").write_text(f"extern int {name};\n")
         (tree / f"src/base/{name}.c").write_text(f'#include "base/{name}.h"\nint {name} = 1;\n')
     status, output, _ = run_stages(net, f"""cd {shlex.quote(str(tree))}
+        set +m # or a paused make would count as ended
         unset CC CFLAGS CPPFLAGS LDFLAGS MAKEFLAGS WERROR; SEEDPEER_WERROR=
         objects() {{ echo "$1"/base/{{a,b}}.o; }}
         make -s {how} $(objects build); sleep 0.05; {change}
