@@ -15,7 +15,7 @@ from deploy_solo import Solo, public
 from exclusion import Site
 from lanes import turn  # noqa: F401
 from machine_helpers import needs_root
-from net import Terminal, holds, wait_until
+from net import Terminal, holds, passed, wait_until
 
 
 def begin(fleet, command, *words, **how):
@@ -170,6 +170,10 @@ def test_a_suspend_counts_against_the_wait(net, clock):
     fleet.restart_agent(env=clock.env)
     with running(fleet) as run:
         clock(0, uptime=3600)
+        late = passed(10)
+        wait_until(lambda: not os.path.exists(f"/proc/{run.script}") or late())
+        if os.path.exists(f"/proc/{run.script}"):  # the agent had not yet started its timer
+            clock(0, uptime=7200)
         wait_until(lambda: not os.path.exists(f"/proc/{run.script}"))
     finish(run).expect("1 timeout")
 
