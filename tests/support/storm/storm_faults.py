@@ -122,7 +122,7 @@ class Faults:
         yield
         machine.set_clock(0)
         if offset < -30 * DAY:
-            machine.misdated.append((began, time.monotonic()))
+            machine.misdated.append((began, time.monotonic(), "daemon" in machine.services))
 
     @contextlib.contextmanager
     def failing_programs(self, machine, chance):

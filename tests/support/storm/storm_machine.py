@@ -92,7 +92,7 @@ class Machine:
         self.spawning, self.is_on = threading.Lock(), False
         self.forgotten = []  # periods whose unsynced writes it may have lost
         self.restored = []  # periods whose synced writes it has lost too
-        self.misdated = []  # periods whose messages a later start drops, by `[store] max_age`
+        self.misdated = []  # periods with a clock years behind, and whether a daemon saw their end
         self.full_since, self.had_wrong_clock, self.lacked_room = None, False, False
         self.make_folders()
 
@@ -262,6 +262,12 @@ class Machine:
 
     def has_forgotten(self, call):
         return overlaps(self.forgotten + self.restored, call)
+
+    def has_aged(self, call):
+        """A start drops messages by `max_age` if the journal has not recorded the clock's step."""
+        losses = self.forgotten + self.restored
+        return overlaps([(began, step) for began, step, was_seen in self.misdated if not was_seen
+                         or any(start <= step <= end for start, end in losses)], call)
 
     def has_undone(self, call):
         return overlaps(self.restored, call)

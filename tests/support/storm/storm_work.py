@@ -21,7 +21,7 @@ import time
 from net import wait_until
 from owners import OFFICE
 from storm_fleet import LARGEST_STORE
-from storm_machine import AS_DAEMON, overlaps
+from storm_machine import AS_DAEMON
 
 REFUSAL = re.compile(r"(?<!perhaps )not (published|written|queued)")
 ONE_COPY = re.compile(r"queued|not on this machine's disk|reader's memory")
@@ -88,7 +88,7 @@ class Messages(Work):
         self.bulk, self.flooded_until = set(), 0
 
     def has_forgotten(self, machine, call):
-        return machine.has_forgotten(call) or overlaps(machine.misdated, call)
+        return machine.has_forgotten(call) or machine.has_aged(call)
 
     def flood(self, machine, chance):
         """Publishes more than any store holds. That may evict jobs until the fleet has settled."""
@@ -262,8 +262,8 @@ class Posts(Work):
                 yield from (f"{name} from {machine} for {collector}: {text}" for text in problems)
 
     def may_repeat(self, sent, text, sender, collector):
-        """A queue saves what is handled only with its next post, so until then a snapshot has
-        handled posts as waiting."""
+        """A queue saves what is handled with its next post at the latest. Until then, a snapshot
+        may have handled posts as waiting."""
         call = sent[text]
         handled = self.round_end(call)
         saved = min((later.ended for later in sent.values()
