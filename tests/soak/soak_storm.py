@@ -28,7 +28,7 @@ from storm_fleet import Fleet
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts, pytest.mark.root]
 SEEDS = list(map(int, os.environ.get("SEEDS", "").split())) or list(range(1, 11))
-ROUNDS = int(os.environ.get("ROUNDS", 2))
+ROUNDS = int(os.environ.get("ROUNDS") or 2)
 ROUND_SECONDS, FAULT_SECONDS = 70, [3, 8, 20, 45]
 SETTLE_SECONDS = 180  # pauses between retries last up to a minute, and some follow one another
 

@@ -118,11 +118,8 @@ class Faults:
         self.fleet.tell(f"   of {machine}: {offset} s")
         machine.had_wrong_clock = True
         machine.set_clock(offset)
-        began = time.monotonic()
         yield
         machine.set_clock(0)
-        if offset < -30 * DAY:
-            machine.misdated.append((began, time.monotonic(), "daemon" in machine.services))
 
     @contextlib.contextmanager
     def failing_programs(self, machine, chance):

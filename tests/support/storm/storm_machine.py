@@ -28,6 +28,7 @@ AS_DAEMON = ["setpriv", f"--reuid={DAEMON}", f"--regid={DAEMON}", "--clear-group
 AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", f"--groups={DAEMON}"]
 HTTP_PORT, TOKEN = 9464, OTHER_KEY
 COMMAND_SECONDS = 240  # longer than any --wait and any fault together
+MAX_AGE = 30 * 86400  # the default of [store] max_age
 NO_ANSWER = -1  # the status of a call that a fault has ended
 
 
@@ -92,7 +93,7 @@ class Machine:
         self.spawning, self.is_on = threading.Lock(), False
         self.forgotten = []  # periods whose unsynced writes it may have lost
         self.restored = []  # periods whose synced writes it has lost too
-        self.misdated = []  # periods with a clock years behind, and whether a daemon saw their end
+        self.leaps = []  # when its clock advanced by over `max_age`, and whether a daemon saw it
         self.full_since, self.had_wrong_clock, self.lacked_room = None, False, False
         self.make_folders()
 
@@ -258,7 +259,13 @@ class Machine:
 
     def set_clock(self, offset):
         with open(self.directory / "clock", "r+b") as clock:
+            before, = struct.unpack("q", clock.read(8))
+            clock.seek(0)
             clock.write(struct.pack("q", offset))
+        if offset - before > MAX_AGE:
+            daemon = self.services.get("daemon")
+            is_running = daemon is not None and "T" not in procfs.states(daemon.pid)
+            self.leaps.append((time.monotonic(), is_running))
 
     def has_forgotten(self, call):
         return overlaps(self.forgotten + self.restored, call)
@@ -266,8 +273,8 @@ class Machine:
     def has_aged(self, call):
         """A start drops messages by `max_age` if the journal has not recorded the clock's step."""
         losses = self.forgotten + self.restored
-        return overlaps([(began, step) for began, step, was_seen in self.misdated if not was_seen
-                         or any(start <= step <= end for start, end in losses)], call)
+        return any(not was_seen or any(start <= step <= end for start, end in losses)
+                   for step, was_seen in self.leaps if call.began <= step)
 
     def has_undone(self, call):
         return overlaps(self.restored, call)
