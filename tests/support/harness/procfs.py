@@ -6,7 +6,6 @@ and os.path.realpath can raise both. These functions omit what has vanished.
 
 import contextlib
 import os
-import time
 from pathlib import Path
 
 VANISHED = FileNotFoundError, ProcessLookupError
@@ -53,13 +52,6 @@ def states(pid):
 def has_ended(pid):
     """Also true for a zombie."""
     return states(pid) <= set("ZX")
-
-
-def is_idle(pid):
-    """Whether the process takes no processor time for half a second."""
-    before = read(pid, "stat").split()[13:15]
-    time.sleep(0.5)
-    return read(pid, "stat").split()[13:15] == before
 
 
 def children(pid):

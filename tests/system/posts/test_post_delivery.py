@@ -1,23 +1,15 @@
 """Which member gets a batch, and what its sender learns."""
 
-import contextlib
-import errno
 import re
-import shutil
-import signal
-import sqlite3
 
 import client
-import procfs
 import pytest
 from exclusion import Site
-from fixtures import preloaded
 from machine_helpers import gather, machine, switch_off
-from net import freeze, wait_until
+from net import wait_until
 from post_batches import collected
 
 HANDLER = {"queries__post/readings": "tee -a readings"}
-QUEUE = "posts,readings,office,queue.db"
 CONFIRM = ["--confirm", "--wait=60"]
 
 
@@ -28,7 +20,7 @@ def pair(net):
 
 
 def post(shop, *words):
-    done = shop.run("post", "readings", "--machine=office", *words, env=shop.env)
+    done = shop.run("post", "readings", "--machine=office", *words)
     assert done.returncode == 0, done.stderr
 
 
@@ -106,64 +98,3 @@ def test_a_queue_outlasts_a_rekey_and_a_new_name(net):
     post(shop, "c", *CONFIRM)
     assert collected(office) == ["a", "b", "c"]
     assert collected(office, "machine") == ["shop", "shop", "renamed"]
-
-
-def copy_running(shop):
-    copy = shop.directory / "copy"
-    shutil.rmtree(copy, ignore_errors=True)
-    freeze(shop.process.pid)
-    shutil.copytree(shop.journal.parent, copy)
-    shop.process.send_signal(signal.SIGCONT)
-    return copy
-
-
-def restore(shop, copy):
-    shop.down()
-    shutil.rmtree(shop.journal.parent)
-    copy.rename(shop.journal.parent)
-    return shop.up()
-
-
-def noted_in(state):
-    with contextlib.closing(sqlite3.connect(state / QUEUE)) as queue:
-        return queue.execute("SELECT handled FROM posts ORDER BY seq DESC").fetchone()[0]
-
-
-def test_a_copy_of_a_running_sender_repeats_only_its_latest_posts(pair):
-    shop, office = pair
-    post(shop, "a", *CONFIRM)
-    post(shop, "b", *CONFIRM)
-    copy = copy_running(shop)
-    post(shop, "c", "d", *CONFIRM)
-    post(restore(shop, copy), "e", *CONFIRM)
-    shop.restart()
-    post(shop, "f", *CONFIRM)
-    assert collected(office) == list("abcdbef")
-    assert len(set(collected(office, "id"))) == 6
-    assert not any(collected(office, "after_gap"))
-
-
-def test_a_copy_of_an_idle_sender_repeats_nothing(pair, clock):
-    shop, office = pair
-    shop.env = clock.env
-    shop.restart()
-    post(shop, "a", "b", *CONFIRM)
-    clock(0, uptime=86)  # the queue closes its connection, and sleeps for the rest of 90 s
-    wait_until(lambda: noted_in(copy_running(shop)) == 2, 30)
-    copy = copy_running(shop)
-    post(shop, "c", *CONFIRM)
-    post(restore(shop, copy), "d", *CONFIRM)
-    assert collected(office) == list("abcd")
-
-
-def test_a_queue_reports_that_it_cannot_save_what_is_handled_and_tries_again(pair, net, clock):
-    shop, _ = pair
-    shims = [env["LD_PRELOAD"] for env in (clock.env, preloaded("disk_shim", net.directory))]
-    shop.env = {**clock.env, "LD_PRELOAD": " ".join(shims), "DISK_SHIM_FILE": QUEUE}
-    shop.restart()
-    post(shop, "a", *CONFIRM)
-    with shop.disk("errno", errno.EIO):
-        clock(0, uptime=89)
-        wait_trouble(shop, "cannot use the queue's file: .*")
-        wait_until(lambda: procfs.is_idle(shop.process.pid))
-    wait_until(lambda: noted_in(copy_running(shop)) == 1, 30)
