@@ -262,12 +262,12 @@ class Posts(Work):
                 yield from (f"{name} from {machine} for {collector}: {text}" for text in problems)
 
     def may_repeat(self, sent, text, sender, collector):
-        """A queue saves what is handled with its next post, or after 90 s. Until then, a snapshot
-        has handled posts as waiting."""
+        """A queue saves what is handled with its next post at the latest. Until then, a snapshot
+        may have handled posts as waiting."""
         call = sent[text]
         handled = self.round_end(call)
-        saved = min([handled + 90, *(later.ended for later in sent.values()
-                                     if later.status == 0 and later.began > handled)])
+        saved = min((later.ended for later in sent.values()
+                     if later.status == 0 and later.began > handled), default=math.inf)
         return self.follows(collector.forgotten, call) or any(
             taken < saved and call.began < end for taken, end in sender.restored)
 

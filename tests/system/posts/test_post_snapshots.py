@@ -47,6 +47,11 @@ class Pair:
         self.skipped += seconds
         self.clock(0, uptime=self.skipped)
 
+    def fail_record(self, call):
+        with self.shop.disk(call, 1):
+            self.skip(90)
+            wait_until((self.shop.directory / "disk.failed").exists)
+
     def take_snapshot(self):
         shutil.rmtree(self.snapshot, ignore_errors=True)
         freeze(self.shop.process.pid)
@@ -116,11 +121,8 @@ def test_many_handled_posts_are_recorded_at_once(pair):
 def test_a_failed_record_is_no_trouble_and_harms_no_later_post(pair, fault):
     pair.post("a")
     with pair.shop.disk("volatile"):
-        with pair.shop.disk(fault, 1):
-            pair.skip(90)
-            wait_until((pair.shop.directory / "disk.failed").exists)
-            time.sleep(0.5)
-            assert pair.queue() == (0, "")
+        pair.fail_record(fault)
+        assert pair.queue() == (0, "")
         pair.office.down()
         pair.post("b", options=[])
         pair.shop.lose_power()
@@ -131,13 +133,48 @@ def test_a_failed_record_is_no_trouble_and_harms_no_later_post(pair, fault):
     assert not any(collected(pair.office, "after_gap"))
 
 
-def test_a_queue_stays_readable_on_a_disk_that_has_become_read_only(pair):
+def test_a_record_whose_sync_failed_is_not_taken_for_damage(pair):
+    large = "b" * 8000  # its record takes more pages than the next post
+    pair.post("a", large)
+    pair.fail_record("sync")
+    pair.office.down()
+    pair.post("c", options=[])
+    pair.shop.process.kill()
+    pair.office.up()
+    pair.shop.up()
+    pair.post("d")
+    assert collected(pair.office) == ["a", large, "c", "d"]
+    assert not any(collected(pair.office, "after_gap"))
+
+
+def test_a_failed_record_is_repeated_after_the_hourly_probe(pair):
+    pair.post("a")
+    pair.fail_record("write")
+
+    def is_recorded():
+        pair.skip(3600)
+        pair.post()
+        return pair.recorded() == 1
+    wait_until(is_recorded, 30)
+
+
+def test_a_restored_collector_gets_posts_from_a_disk_that_has_become_read_only(pair):
+    state = pair.office.journal.parent
+    pair.office.down()
+    shutil.copytree(state, state.with_name("backup"))
+    pair.office.up()
     pair.post("a", "b")
     with pair.shop.read_only(), pair.shop.disk("errno", errno.EROFS):
         pair.skip(90)
         time.sleep(1.5)
-        pair.post()
         assert pair.queue() == (0, "")
+        pair.office.down()
+        shutil.rmtree(state)
+        state.with_name("backup").rename(state)
+        pair.office.up()
+        pair.skip(3600)
+        pair.post()
+        wait_until(lambda: collected(pair.office) == list("abab"), 60)
 
 
 def test_waiting_posts_leave_a_disk_that_hangs(pair):
