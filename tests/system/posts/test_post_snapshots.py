@@ -10,6 +10,7 @@ import time
 
 import pytest
 from fixtures import preloaded
+from journal_host import overwrite
 from machine_helpers import gather, machine
 from net import freeze, wait_until
 from post_batches import collected
@@ -144,6 +145,29 @@ def test_a_record_whose_sync_failed_is_not_taken_for_damage(pair):
     pair.shop.up()
     pair.post("d")
     assert collected(pair.office) == ["a", large, "c", "d"]
+    assert not any(collected(pair.office, "after_gap"))
+
+
+def test_no_post_depends_on_a_log_that_an_earlier_run_may_not_have_synced(pair):
+    log = pair.state / f"{QUEUE}-wal"
+    pair.post("a", "b")
+    synced = log.stat().st_size
+    pair.skip(90)
+    wait_until(lambda: pair.recorded() == 2, 30)
+    pair.shop.process.kill()
+    cached = log.read_bytes()[synced:]
+    assert cached
+    pair.office.down()
+    pair.shop.up()
+    for line in "cd":
+        pair.post(line, options=[])
+    pair.shop.process.kill()
+    if log.read_bytes()[synced:].startswith(cached):  # a power cut after a failed write-back
+        overwrite(log, synced, bytes(len(cached)))
+    pair.office.up()
+    pair.shop.up()
+    pair.post("e")
+    assert collected(pair.office) == list("abcde")
     assert not any(collected(pair.office, "after_gap"))
 
 
