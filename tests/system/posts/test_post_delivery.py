@@ -1,12 +1,14 @@
 """Which member gets a batch, and what its sender learns."""
 
 import re
+import shutil
+import signal
 
 import client
 import pytest
 from exclusion import Site
 from machine_helpers import gather, machine, switch_off
-from net import wait_until
+from net import freeze, wait_until
 from post_batches import collected
 
 HANDLER = {"queries__post/readings": "tee -a readings"}
@@ -98,3 +100,23 @@ def test_a_queue_outlasts_a_rekey_and_a_new_name(net):
     post(shop, "c", *CONFIRM)
     assert collected(office) == ["a", "b", "c"]
     assert collected(office, "machine") == ["shop", "shop", "renamed"]
+
+
+def test_a_copy_of_a_running_sender_repeats_only_its_latest_posts(pair):
+    shop, office = pair
+    state, copy = shop.journal.parent, shop.directory / "copy"
+    post(shop, "a", *CONFIRM)
+    post(shop, "b", *CONFIRM)
+    freeze(shop.process.pid)
+    shutil.copytree(state, copy)
+    shop.process.send_signal(signal.SIGCONT)
+    post(shop, "c", "d", *CONFIRM)
+    shop.down()
+    shutil.rmtree(state)
+    copy.rename(state)
+    post(shop.up(), "e", *CONFIRM)
+    shop.restart()
+    post(shop, "f", *CONFIRM)
+    assert collected(office) == list("abcdbef")
+    assert len(set(collected(office, "id"))) == 6
+    assert not any(collected(office, "after_gap"))
