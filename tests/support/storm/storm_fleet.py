@@ -44,7 +44,7 @@ SCRIPTS = {
         echo "$key $hash" >>seen/values""",
     "query": 'echo "$(cat)" >>seen/queries',
     # Like a database, it stores a whole batch or nothing.
-    "orders": """cat >seen/batch; ! grep -q '"data":"[0-9]* bad' seen/batch || exit 65
+    "orders": """cat >seen/batch; ! grep -q '"data":"[0-9]* bad"' seen/batch || exit 65
         dd if=seen/batch of=seen/orders bs=1M oflag=append conv=notrunc status=none""",
 }
 LOST = r"""cd "$1"
