@@ -147,6 +147,16 @@ enum err state_sync(struct state *s, const char *name)
 	return good ? ERR_OK : ERR_SYSTEM;
 }
 
+void state_truncate(struct state *s, const char *name, size_t n)
+{
+	int fd = openat(s->fd, name,
+			O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd >= 0)
+		(void)!ftruncate(fd, (off_t)n);
+	files_close(fd);
+}
+
 /* Whatever stands there under that name: a pipe would have us wait. */
 enum err state_read(struct state *s, const char *name, size_t max,
 		    struct buf *out)

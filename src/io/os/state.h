@@ -45,6 +45,8 @@ enum err MUST_CHECK state_sync(struct state *s, const char *name);
  * ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK state_read(struct state *s, const char *name, size_t max,
 			       struct buf *out);
+/* Shortens it to n bytes, if it can. That needs no free space. */
+void state_truncate(struct state *s, const char *name, size_t n);
 /* Renames it to NAME.bad, in place of an older one, for whoever wants to see
  * what happened to it. */
 void state_set_aside(struct state *s, const char *name);

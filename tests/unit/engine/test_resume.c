@@ -405,6 +405,30 @@ FIXTURE_TEST(a_full_disk_leaves_no_damaged_file)
 	resume_close(f->resume);
 }
 
+/* A kill leaves a part of a line, and a power cut may leave zeros. */
+FIXTURE_TEST(an_unfinished_line_spoils_no_later_one_on_a_full_disk)
+{
+	static const char tails[][13] = { "10.0.0.9:1 7", "" };
+
+	note_five(f);
+	for (unsigned i = 0; i < COUNT_OF(tails); i++) {
+		off_t whole = checkpoint_size(f);
+
+		assert_ok(state_append(f->files, "printed", tails[i],
+				       sizeof tails[i]));
+		block_new_file(f);
+		begin(f);
+		assert_int_equal(checkpoint_size(f), whole);
+		note(f, 2 + i, 1, 3);
+		resume_close(f->resume);
+		unblock_new_file(f);
+		expect_good_file(f);
+		expect(f, 1, 1, 5);
+		expect(f, 2 + i, 1, 3);
+		resume_close(f->resume);
+	}
+}
+
 FIXTURE_TEST(without_memory_or_descriptors_it_forgets_nothing_old)
 {
 	struct rlimit before;
