@@ -408,14 +408,16 @@ FIXTURE_TEST(a_full_disk_leaves_no_damaged_file)
 /* A kill leaves a part of a line, and a power cut may leave zeros. */
 FIXTURE_TEST(an_unfinished_line_spoils_no_later_one_on_a_full_disk)
 {
-	static const char tails[][13] = { "10.0.0.9:1 7", "" };
+	static const struct plain_text tails[] = { { "10.0.0.9:1 7", 12 },
+						   { "1", 1 },
+						   { "\0\0\0", 3 } };
 
 	note_five(f);
 	for (unsigned i = 0; i < COUNT_OF(tails); i++) {
 		off_t whole = checkpoint_size(f);
 
-		assert_ok(state_append(f->files, "printed", tails[i],
-				       sizeof tails[i]));
+		assert_ok(state_append(f->files, "printed", tails[i].at,
+				       tails[i].n));
 		block_new_file(f);
 		begin(f);
 		assert_int_equal(checkpoint_size(f), whole);

@@ -4,6 +4,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -195,6 +197,36 @@ FIXTURE_TEST(what_is_added_comes_last)
 	expect(s, "name", "one two");
 	assert_int_equal(mkdir(state_path(s, "other"), 0700), 0);
 	assert_int_equal(state_append(s, "other", "x", 1), ERR_SYSTEM);
+	state_close(s);
+}
+
+FIXTURE_TEST(an_append_that_fits_only_in_part_leaves_nothing)
+{
+	struct state *s = open_state(f);
+	struct rlimit before, tight;
+	enum err e;
+
+	put(s, "name", "one ");
+	signal(SIGXFSZ, SIG_IGN);
+	assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
+	tight = (struct rlimit){ 6, before.rlim_max };
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &tight), 0);
+	e = state_append(s, "name", "two", 3);
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+	assert_int_equal(e, ERR_SYSTEM);
+	expect(s, "name", "one ");
+	state_close(s);
+}
+
+FIXTURE_TEST(truncation_follows_no_link)
+{
+	struct state *s = open_state(f);
+
+	put(s, "name", "one two");
+	assert_int_equal(symlink("name", state_path(s, "link")), 0);
+	state_truncate(s, "link", 1);
+	state_truncate(s, "name", 3);
+	expect(s, "name", "one");
 	state_close(s);
 }
 
