@@ -320,6 +320,11 @@ for minor in range(5, 14):
         f"{file}::test_wrong_command_lines_are_refused[peer-put k -5-2-if a value begins wi]"
     ] = "it expects a usage error for a negative number, which is now a value"
 
+EXPECTED["0.14.0"] = {
+    "test_versions.py::test_the_library_has_the_number_of_this_version":
+        "it expects the version number of its own release",
+}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
 NOT_RUN = {
