@@ -91,3 +91,16 @@ size_t post_note_unread(struct post_handler *h, struct bytes lines,
 		h->unread_until_ms = now_ms + POST_UNREAD_MS;
 	return lost;
 }
+
+bool post_log_has_room(const struct post_log_quota *q, int64_t now_ms)
+{
+	return now_ms >= q->used_until_ms[q->oldest];
+}
+
+void post_log_note(struct post_log_quota *q, int64_t now_ms)
+{
+	if (!post_log_has_room(q, now_ms))
+		return;
+	q->used_until_ms[q->oldest] = now_ms + POST_LOG_PERIOD_MS;
+	q->oldest = (q->oldest + 1) % POST_LOG_REJECTIONS;
+}

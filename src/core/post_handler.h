@@ -1,5 +1,6 @@
 /* A collector's state for one handler: which batches must let others go
- * first, and what doctor reports (docs/posts.md). Pure. */
+ * first, and what doctor, the metrics and the system log report (docs/posts.md).
+ * Pure. */
 #ifndef CORE_POST_HANDLER_H
 #define CORE_POST_HANDLER_H
 
@@ -9,6 +10,16 @@
 #define POST_REST_MS QUERY_MS_MAX /* as long as a hang */
 #define POST_FAILING_MS 600000    /* outlasts a hang and a sender's pause */
 #define POST_UNREAD_MS 86400000
+#define POST_LOG_REJECTIONS 10
+#define POST_LOG_PERIOD_MS 600000
+
+/* Limits the rejections in the system log to POST_LOG_REJECTIONS in any period.
+ * That log may be posted to the same handler, where the lines about one rejection
+ * would cause several more. */
+struct post_log_quota {
+	int64_t used_until_ms[POST_LOG_REJECTIONS];
+	size_t oldest;
+};
 
 /* Zero-initialize it. */
 struct post_handler {
@@ -19,6 +30,8 @@ struct post_handler {
 	long long failed_run;
 	struct post_suspects suspects;
 	int64_t rest_until_ms, failing_until_ms, unread_until_ms;
+	struct post_log_quota log_quota;
+	uint64_t stored, rejected; /* posts since the start */
 };
 
 void post_turn_begin(struct post_handler *h, const struct post_batch *b);
@@ -40,5 +53,9 @@ void post_note_verdict(struct post_handler *h, const struct post_batch *b,
  * reads nothing discards its posts on purpose. */
 size_t post_note_unread(struct post_handler *h, struct bytes lines,
 			size_t unread, int64_t now_ms);
+
+bool post_log_has_room(const struct post_log_quota *q, int64_t now_ms);
+/* Counts a rejection against the quota, if that has room. */
+void post_log_note(struct post_log_quota *q, int64_t now_ms);
 
 #endif

@@ -114,6 +114,7 @@ static enum post_next pass(struct post_search *s, size_t count)
 {
 	(void)post_batch_split(&s->rest, count);
 	s->has_gap = false;
+	s->has_moved = true;
 	return post_batch_count(&s->rest) > 0 ? SEARCH_OFFER : SEARCH_END;
 }
 
@@ -161,4 +162,22 @@ enum post_next post_search_skip(struct post_search *s, enum post_blame blame)
 	s->step = MAX(s->streak, 1);
 	s->span = s->streak = 0;
 	return pass(s, 1);
+}
+
+/* The first turn lasts until the mark has moved. A search that ended before that
+ * would begin anew with each repeat of its batch, and might never get further.
+ *
+ * A turn is as long as the rival's run. Otherwise a sender with a few bad posts
+ * would wait for a whole batch of a slow backlog after each of them. */
+enum post_next post_search_pace(struct post_search *s, int64_t turn_ms,
+				int64_t rival_ms)
+{
+	if (!s->has_moved)
+		return SEARCH_OFFER;
+	if (s->spent_ms + turn_ms >= POST_SEARCH_MS)
+		return SEARCH_END;
+	if (turn_ms < MAX(rival_ms, POST_TURN_MS))
+		return SEARCH_OFFER;
+	s->spent_ms += turn_ms;
+	return SEARCH_PAUSE;
 }

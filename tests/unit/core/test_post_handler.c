@@ -115,3 +115,27 @@ TEST(whole_unread_lines_are_noted_for_a_day)
 				 lost[unread] > 0 ? 86400001 : 0);
 	}
 }
+
+/* Returns for how many of these rejections the system log has room. */
+static int reject(struct post_log_quota *q, int count, int64_t now_ms)
+{
+	int logged = 0;
+
+	for (; count > 0; count--) {
+		logged += post_log_has_room(q, now_ms);
+		post_log_note(q, now_ms);
+	}
+	return logged;
+}
+
+TEST(the_system_log_gets_ten_rejections_in_any_ten_minutes)
+{
+	struct post_log_quota q = { 0 };
+
+	assert_int_equal(reject(&q, 3, 0), 3);
+	assert_int_equal(reject(&q, 50, 599000), 7);
+	assert_int_equal(reject(&q, 50, 599999), 0);
+	assert_int_equal(reject(&q, 50, 600000), 3);
+	assert_int_equal(reject(&q, 50, 1199000), 7);
+	assert_int_equal(reject(&q, 50, 9000000), 10);
+}
