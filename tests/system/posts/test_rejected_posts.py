@@ -1,15 +1,17 @@
 """[hooks] post_retry_for, and receipts. unit/core/test_post_search.c has the decisions."""
 
+import contextlib
 import errno
 import re
 import socketserver
 import struct
 import tempfile
+import time
 
 import pytest
 from fixtures import preloaded
 from machine_helpers import as_input, gather, machine
-from net import wait_until
+from net import PEER, wait_until
 from post_batches import OLDEST, answer, batch, collected, deliver, offer, post_id
 from sinks import Recorder, rejected, retry_rejected, serving
 
@@ -29,6 +31,18 @@ PARTIAL = """cat >offer; exec <offer
 ! rm once 2>/dev/null || { touch cut; exit 75; }
 sed '$d' offer | grep -q oops && touch inside
 grep -qv oops offer || mv inside once
+"""
+# Holds the run for a lone post with "gate" until the file of that name is gone.
+GATED = """cat >offer; exec <offer
+if [ "$(wc -l <offer)" = 1 ] && grep -q gate offer; then
+    touch started; while [ -e gate ]; do sleep 0.02; done
+fi
+"""
+# Stores posts one by one, with receipts.
+ONE_BY_ONE = """while IFS='"' read -r _ _ _ id rest; do
+    case $rest in *oops*) echo not a number >&2; exit 65 ;; esac
+    echo seedpeer-stored "$id"
+done
 """
 QUEUE = "posts,readings,@rejected:9d41c7e05b36a8f2,queue.db"
 
@@ -50,6 +64,29 @@ def follow_doctor(host):
     command = re.search("wrong .* run '(to posts .*?)'", " ".join(done.stdout.decode().split()))
     assert done.returncode != 0 and host.run(*command[1].split()).returncode == 0
     host.wait_status(posts_waiting=0)
+
+
+@contextlib.contextmanager
+def search_at_gate(host, *posts):
+    """Yields the connection of a batch from run 1, while GATED holds its first post.
+
+    At the end, that search has had the handler for more than a turn.
+    """
+    (host.directory / "gate").touch()
+    search = offer(host, batch(1, 0, b"oops gate", *posts))
+    wait_until((host.directory / "started").exists)
+    yield search
+    time.sleep(0.25)
+    (host.directory / "gate").unlink()
+
+
+def line_up(host, data):
+    """Returns the connection of a batch, once that waits for the handler."""
+    before = host.status()["open_callers"]
+    conn = offer(host, data)
+    wait_until(lambda: host.status()["open_callers"] <= before)  # a batch in line is exempt
+    time.sleep(0.05)
+    return conn
 
 
 @pytest.mark.sanitize
@@ -100,6 +137,78 @@ def test_a_full_queue_holds_up_the_sender_until_it_is_dropped(net):
     assert host.run("to", "posts", "drop", "readings", "@rejected").returncode == 0
     assert not list(host.directory.glob("state/posts*"))
     assert deliver(host, 1, 32, b"x") == (1, 33)
+
+
+def test_a_full_queue_is_retried_in_order_behind_other_posts_but_overfills_only_once(net):
+    host, = gather(net, collector(net, gossip__store_bytes="256K", gossip__max_data="8K"))
+    large = [f"oops{n}".ljust(32768, ".") for n in range(16)]
+
+    def fill(first):
+        for seq in range(first, first + 8):
+            assert deliver(host, 1, seq, large[seq].encode()) == (1, seq + 1)
+        assert "@rejected is full" in deliver(host, 2, 0, b"oops")
+
+    assert host.run("post", "readings", "--machine=office", "down").returncode == 0
+    fill(0)
+    retry_rejected(host)
+    fill(8)
+    done = host.run(*"to posts move readings @rejected readings office".split())
+    assert done.returncode == 1 and b"store_bytes" in done.stdout
+    correct(host)
+    assert host.run("post", "readings", "--machine=office", "--confirm", "--wait=90",
+                    input=b"").returncode == 0
+    follow_doctor(host)
+    assert collected(host) == ["down", *large]
+
+
+@pytest.mark.sanitize
+def test_a_search_lets_another_sender_in_and_keeps_its_batch(net):
+    host = collector(net, GATED + CHOOSY).up()
+    with search_at_gate(host, b"a", b"oops", b"b") as search:
+        other = line_up(host, batch(2, 0, b"other"))
+    assert (answer(other), answer(search)) == ((2, 1), (1, 4))
+    assert (collected(host), rejected(host)) == (["other", "a", "b"], 2)
+
+
+def test_a_failure_in_a_later_turn_is_answered_with_the_mark(net):
+    host = collector(net, GATED + CHOOSY).up()
+    with search_at_gate(host, b"down") as search:
+        pass
+    assert answer(search) == (1, 1)
+
+
+@pytest.mark.sanitize
+def test_a_paused_search_skips_what_a_repeat_has_handled(net):
+    host = collector(net, GATED + CHOOSY).up()
+    with search_at_gate(host, b"a", b"b") as search:
+        repeat = line_up(host, batch(1, 1, b"a"))
+    assert answer(repeat) == answer(search) == (1, 2)
+    assert collected(host) == ["a"]
+
+
+@pytest.mark.parametrize("has_file", [True, False])
+def test_the_system_log_gets_ten_rejections_of_each_handler_and_the_file_all(net, has_file):
+    settings = {"log__directory": "logs" if has_file else "stderr"}
+    host = collector(net, ONE_BY_ONE, **{"queries__post/other": "sh handler"}, **settings)
+    script = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2) exec "$@"'
+    daemon = host.start(["sh", "-c", script, "-", PEER], "daemon")
+    wait_until(net.known)
+    posts, seq = [b"oops"] * 12 + [b"a", b"b", b"oops"], 0
+    while seq < len(posts):
+        _, seq = deliver(host, 1, seq, *posts[seq:])
+    assert deliver(host, 2, 0, b"oops", name="other") == (2, 1)
+    assert daemon.ends() == 0
+
+    def counts(text):
+        parts = "readings from shop: set aside", "readings: not a number", "other from shop: set"
+        return [text.count(part) for part in parts]
+
+    everything = [13, 14, 1]  # the run that stores "b" names the reason too
+    if not has_file:
+        assert counts(daemon.err()) == everything
+    else:
+        file, = host.directory.rglob("*.log")
+        assert (counts(daemon.err()), counts(file.read_text())) == ([10, 10, 1], everything)
 
 
 def test_unknown_failures_set_aside_one_post_for_each_success(net):

@@ -81,6 +81,13 @@ def test_without_a_daemon_nothing_is_offered_or_printed(net, shell):
 
 
 @shells
+def test_the_commands_for_queues_of_posts_are_offered(net, shell):
+    check(shell, {"to posts ": "drop move show", "--to 4000 posts s": "show",
+                  "to posts show ": "", "to posts show posts ": "", "post posts ": ""},
+          net.directory)
+
+
+@shells
 def test_the_tasks_and_options_of_the_help_are_offered(net, shell):
     def listed(pattern, *words):
         return set(re.findall(pattern, net.run(PEER, *words).stdout.decode(), re.M))
