@@ -36,8 +36,9 @@ struct raw_scan {
 /* Skips the pages that are damaged or unreadable. The file must not be open in
  * SQLite, which would lose its lock. ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK raw_scan(const char *path, struct raw_scan *s);
-/* Returns ERR_SYNTAX if the log has intact commits after a bad frame. Also
- * ERR_NOMEM; ERR_SYSTEM with errno. */
+/* Returns ERR_SYNTAX if the log has intact commits after a bad frame. With
+ * pages below 4 KiB, any frame after a bad header counts too. Also ERR_NOMEM;
+ * ERR_SYSTEM with errno. */
 enum err MUST_CHECK raw_check_log(const char *path, size_t page_bytes);
 /* Makes the header of a log in which only frames with that salt are valid. */
 void raw_make_log_head(uint8_t head[LOG_HEAD], size_t page_bytes,
