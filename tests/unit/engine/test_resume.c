@@ -431,6 +431,68 @@ FIXTURE_TEST(an_unfinished_line_spoils_no_later_one_on_a_full_disk)
 	}
 }
 
+FIXTURE_TEST(a_damaged_file_is_used_until_it_can_be_replaced)
+{
+	static const char damage[] = "junk\n10.0.0.9:1 7";
+
+	note_five(f);
+	assert_ok(state_append(f->files, "printed", damage, sizeof damage - 1));
+	block_new_file(f);
+	for (unsigned run = 2; run <= 3; run++) {
+		begin(f);
+		assert_int_equal(f->node.taken_count, run - 1);
+		note(f, run, 1, 3);
+		resume_close(f->resume);
+		assert_false(state_has(f->files, "printed.bad"));
+	}
+	unblock_new_file(f);
+	expect_five(f);
+	assert_int_equal(unlink(state_path(f->files, "printed.bad")), 0);
+	expect_good_file(f);
+	expect(f, 2, 1, 3);
+	expect(f, 3, 1, 3);
+	resume_close(f->resume);
+}
+
+FIXTURE_TEST(a_pipe_in_place_of_the_file_blocks_no_append)
+{
+	assert_int_equal(mkfifo(state_path(f->files, "printed"), 0600), 0);
+	block_new_file(f);
+	begin(f);
+	note(f, 1, 1, 5);
+	go_on(f);
+	unblock_new_file(f);
+	resume_close(f->resume);
+	expect_five(f);
+}
+
+/* Without the name, --skip-history would start afresh. A symbolic link is set
+ * aside by a hard link, and a folder by a rename. */
+FIXTURE_TEST(an_unreadable_file_keeps_its_name_until_it_can_be_replaced)
+{
+	for (unsigned is_folder = 0; is_folder < 2; is_folder++) {
+		const char *path = state_path(f->files, "printed");
+
+		assert_int_equal(is_folder ? mkdir(path, 0700)
+					   : symlink("other", path),
+				 0);
+		block_new_file(f);
+		begin(f);
+		note(f, 1, 1, 3);
+		go_on(f);
+		assert_true(state_has(f->files, "printed"));
+		assert_false(state_has(f->files, "printed.bad"));
+		unblock_new_file(f);
+		note(f, 1, 4, 5);
+		go_on(f);
+		assert_int_equal(remove(state_path(f->files, "printed.bad")),
+				 0);
+		resume_close(f->resume);
+		expect_five(f);
+		assert_int_equal(unlink(state_path(f->files, "printed")), 0);
+	}
+}
+
 FIXTURE_TEST(without_memory_or_descriptors_it_forgets_nothing_old)
 {
 	struct rlimit before;
