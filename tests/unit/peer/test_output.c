@@ -465,3 +465,33 @@ FIXTURE_TEST(close_writes_the_backlog_to_a_reader_that_wakes_up)
 	use_instead(f, dup(f->read_fd), open("/dev/null", O_WRONLY));
 	thread_join(reader);
 }
+
+/* --- lines that stay in the pipe ---------------------------------------- */
+
+static void print_unread_line(struct fixture *f)
+{
+	start(f, 1 << 20, 0, false);
+	print(f, 1, "job");
+	assert_int_equal(poll(&(struct pollfd){ f->read_fd, POLLIN, 0 }, 1, -1),
+			 1);
+	while (!output_is_empty(f->output))
+		(void)poll(NULL, 0, 1);
+}
+
+FIXTURE_TEST(a_stop_waits_for_the_reader_only_while_lines_are_unread)
+{
+	int64_t begun_ms = clock_ms();
+
+	print_unread_line(f);
+	assert_true(output_await_reader(f->output));
+	assert_true(clock_ms() - begun_ms >= 250);
+	assert_string_equal(line_of(f), "job\n");
+	assert_false(output_await_reader(f->output));
+}
+
+FIXTURE_TEST(the_lines_of_an_earlier_writer_are_not_awaited)
+{
+	assert_int_equal(write(f->write_fd, "head\n", 5), 5);
+	start(f, 1 << 20, 0, false);
+	assert_false(output_await_reader(f->output));
+}
