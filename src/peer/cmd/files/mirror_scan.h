@@ -20,8 +20,8 @@ struct mirror_source {
 	uint64_t size; /* of the index and all parts */
 };
 
-/* Gives the folder as it was at the call. If a change prevents that, it scans
- * again, and warns if the folder never rests.
+/* Gives the folder as it was at the call. If a change prevents that, it gives
+ * a later state, for which it may scan again. It warns of any change.
  * key: of the index. mirror_source_free is due in any case. */
 struct value_result mirror_scan(const char *folder, const char *key,
 				struct mirror_source *out);
