@@ -5,6 +5,7 @@ import contextlib
 import errno
 import importlib
 import logging
+import select
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -57,6 +58,29 @@ def test_three_peers_and_a_seed_need_no_daemon(start, caplog):
         a.receive(0.01)
     a.close()
     wait_until(lambda: f"start {status['address']}" in caplog.text)
+
+
+def test_receive_returns_exact_bytes_and_takes_one_event_at_a_time(start):
+    sender, reader = start(seed="node1"), start({"ordered": True})
+    sent = [b"", b"\0", b"a\0b", bytes(range(256)) * 256, b"last"]
+    sender.send_many(sent)
+    got = []
+    for _ in sent:
+        assert select.select([reader], [], [], T)[0]
+        got.append(reader.receive(T))
+    assert [(type(m.data), m.data, m.key, m.topic) for m in got] == [
+        (bytes, data, None, None) for data in sent]
+    with pytest.raises(TimeoutError):
+        reader.receive(0)
+
+
+def test_receive_passes_all_64_bits_of_the_handle(start):
+    """The main thread's heap may lie in the first 4 GiB, so another thread makes the handle."""
+    sender = start(seed="node1")
+    with ThreadPoolExecutor(1) as pool:
+        reader = pool.submit(start).result()
+    sender.send("whole")
+    assert reader.receive(T).data == b"whole"
 
 
 @pytest.mark.parametrize("clients", ["auto", "no"])
