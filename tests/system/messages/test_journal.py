@@ -1,5 +1,8 @@
 """The journal across restarts, and the meaning of an acknowledgement."""
 
+import contextlib
+import shutil
+import sqlite3
 import stat
 from subprocess import PIPE
 
@@ -42,6 +45,37 @@ def test_an_offline_queue_survives_restarts_and_never_expires(net):
     net.seed(0)
     other.up().expect(["first", "second"])
     host.wait_status(unacknowledged=0)
+
+
+def saved_acknowledgement(host):
+    """Reads a copy of the journal, because the running daemon locks the file."""
+    copy = host.directory / "copy.db"
+    for suffix in "", "-wal":
+        shutil.copy(f"{host.journal}{suffix}", f"{copy}{suffix}")
+    try:
+        with contextlib.closing(sqlite3.connect(copy)) as db:
+            return db.execute("SELECT max(acknowledged) FROM runs").fetchone()[0]
+    except sqlite3.DatabaseError:  # a checkpoint came between the two copies
+        return None
+
+
+@pytest.mark.parametrize("saved_by", ["stop", pytest.param("time", marks=pytest.mark.slow)])
+def test_waiting_acknowledgements_are_saved_without_another_message(net, saved_by):
+    host, other, seed = pair(net)
+    lines = numbered("m", 3)
+    host.send(lines[:1])
+    wait_until(lambda: saved_acknowledgement(host) == 1)
+    host.send(lines[1:])
+    host.wait_status(unacknowledged=0)
+    seed.kill()
+    other.down()
+    if saved_by == "stop":
+        host.down()
+    else:
+        wait_until(lambda: saved_acknowledgement(host) == 3, 90)
+        host.process.kill()
+    host.up().expect(lines)
+    assert host.status()["unacknowledged"] == 0
 
 
 def test_an_evicted_message_does_not_return_in_a_larger_store(net):

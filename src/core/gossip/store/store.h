@@ -120,9 +120,10 @@ void store_note_gone(struct store *s, int64_t newest_ms);
 void store_note_unnamed(struct store *s, int64_t newest_ms);
 /* Makes every cursor look at the run again. */
 void store_revise(struct store *s, struct origin *run);
-/* A neighbor has the messages of an own run up to that seq. */
+/* A neighbor has the messages of an own run up to that seq. The journal may
+ * learn of it later; see struct ack_group. */
 void store_acknowledge(struct store *s, struct origin *run, uint64_t seq);
-/* Takes that back for the messages after that seq. */
+/* Queues the messages after that seq again. The journal saves this at once. */
 void store_requeue(struct store *s, struct origin *run, uint64_t seq);
 /* The entry with that message, which is held, belongs in an existing row. */
 void store_set_row(struct store *s, const struct origin *run, uint64_t seq,

@@ -20,6 +20,8 @@ void unsaved_unlist(struct unsaved *u, struct origin *r)
 	if (r->unsaved_prev != NULL)
 		DL_DELETE2(u->runs, r, unsaved_prev, unsaved_next);
 	r->unsaved_prev = NULL;
+	if (r->pinned)
+		u->acks.count = u->acks.bytes = 0;
 }
 
 void unsaved_drop_run(struct unsaved *u, struct origin *r)
