@@ -23,7 +23,7 @@ struct post_window {
 	size_t delayed_bytes; /* an earlier window that met queueing; or 0 */
 	int64_t delayed_ms;   /* how long its answer took */
 	int64_t foreign_ms;   /* queueing that a smaller window does not reduce */
-	bool has_rival;       /* set by the owner: another queue has a backlog */
+	bool has_rival;       /* set by the owner: an earlier queue has a backlog */
 	unsigned oldest, count;
 	struct post_flight flights[POST_FLIGHTS_MAX];
 };

@@ -10,5 +10,9 @@ struct post_queue *post_queue_add(struct post_queues *all,
 /* Waits for its thread and its callers, and frees it. */
 void post_queue_remove(struct post_queues *all, struct post_queue *q)
 	NEEDS(all->mu);
+/* Returns whether an earlier queue is sending a backlog, to which this one must
+ * yield. The first backlog has no rival: if all yielded, a rise of the line's
+ * delay would shrink every window, and nothing would move. */
+bool post_queue_has_rival(const struct post_queue *q);
 
 #endif
