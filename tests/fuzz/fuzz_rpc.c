@@ -1,5 +1,6 @@
 /* The parsers behind the calls of programs. Each gets the same input: a call, a
  * sender's log, an HTTP message, its chunks, and the daemon's answer. */
+#include "core/post_times.h"
 #include "engine/gateway/rpc_request.h"
 #include "engine/gateway/sender_log.h"
 #include "library/results.h"
@@ -24,6 +25,25 @@ static size_t count(const char *text, const char *word)
 	return n;
 }
 
+/* The dates of accepted times never fall, and lie after the queue's last post
+ * and up to now. */
+static void try_times(const char *times)
+{
+	int64_t before_ms = 5001;
+	struct post_dating d = { 1000, 9000, .last_wall_ms = before_ms - 1 };
+	size_t lines = post_times_count(times);
+
+	assert_true(lines > 0);
+	post_dating_begin(&d, times);
+	while (lines-- > 0) {
+		int64_t ms = post_dating_next(&d);
+
+		assert_in_range(ms, before_ms, 9000);
+		before_ms = ms;
+	}
+	assert_true(*d.groups == '\0' && d.left == 0);
+}
+
 /* Each line after the third selects exactly one name. */
 static void try_call(char *text)
 {
@@ -42,6 +62,8 @@ static void try_call(char *text)
 	assert_int_equal(count(q.tags, ",") + (*q.tags != '\0'), tags);
 	assert_null(strchr(q.sender, '/'));
 	assert_true(q.verb != RPC_QUERY || *q.name != '\0');
+	if (q.times != NULL)
+		try_times(q.times);
 }
 
 /* The input is parsed as it is, and as a line with a valid checksum. Whatever

@@ -7,6 +7,7 @@
 #include "test.h"
 
 #define MESSAGE "\norigin=192.0.2.7:4000\nincarnation=5\nseq=6"
+#define TWO_LINES "post\n1\nYQpiCg==\nname=log\nmachine=office"
 
 static struct rpc_request request;
 
@@ -37,6 +38,8 @@ TEST(a_call_has_its_parameters)
 	assert_null(parse("confirm\n1\n" MESSAGE));
 	assert_int_equal(request.message.run.incarnation, 5);
 	assert_int_equal(request.message.first, 6);
+	assert_null(parse(TWO_LINES "\ntimes=9,1:5,1:7\nlines=yes"));
+	assert_string_equal(request.times, "9,1:5,1:7");
 }
 
 TEST(a_call_that_could_mean_something_else_is_refused)
@@ -68,6 +71,11 @@ TEST(a_call_that_could_mean_something_else_is_refused)
 		{ "confirm\n1\n\nkey=k" MESSAGE, "receipts take" },
 		{ "confirm\n1\n\nkey=file~a", "files" },
 		{ "confirm\n1\n\norigin=office", "address" },
+		{ TWO_LINES "\ntimes=9,2:5", "times must" },
+		{ TWO_LINES "\nlines=yes\ntimes=9,1:5", "times must" },
+		{ TWO_LINES "\nlines=yes\ntimes=9,3:5", "times must" },
+		{ TWO_LINES "\nlines=yes\ntimes=9,2:x", "times must" },
+		{ "post\n1\n\nname=n\nmachine=m\nlines=yes\ntimes=", "times must" },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {

@@ -1,0 +1,144 @@
+"""A piped line gets the time at which it arrived."""
+
+import array
+import fcntl
+import json
+import re
+import signal
+import struct
+import termios
+import time
+from pathlib import Path
+
+import procfs
+import pytest
+from fixtures import preloaded
+from journal_host import bulk, numbered
+from machine_helpers import as_input
+from net import freeze, wait_until
+from test_post_queues import WAIT, Shop
+
+POST = ("post", "log", "--machine=office", *WAIT)
+
+
+@pytest.fixture
+def shop(net):
+    return Shop(net)
+
+
+def now_ms():
+    return time.time_ns() // 1000000
+
+
+def unread(pipe):
+    count = array.array("i", [0])
+    fcntl.ioctl(pipe.popen.stdin, termios.FIONREAD, count)
+    return count[0]
+
+
+def is_watching(pipe):
+    return "arrivals" in procfs.thread_names(pipe.pid)
+
+
+def start_waiting(shop, **how):
+    """Returns a `post` that has read the line `first`, and waits for the daemon."""
+    pipe = shop.pipeline(*POST, **how)
+    pipe.say("first\n")
+    wait_until(lambda: is_watching(pipe))
+    return pipe
+
+
+def count_sleeps(pipe):
+    """Returns how often the thread that notes arrivals has begun to wait."""
+    for task in Path(f"/proc/{pipe.pid}/task").iterdir():
+        status = (task / "status").read_text()
+        if status.startswith("Name:\tarrivals"):
+            return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", status, re.M)[1])
+    return pytest.fail("nothing watches stdin")
+
+
+def print_apart(pipe, lines):
+    """Writes the lines at once, and waits until `post` has noted them. Returns the times
+    before and after that."""
+    began = now_ms()
+    pipe.say(as_input(lines))
+    sleeps = count_sleeps(pipe)
+    wait_until(lambda: count_sleeps(pipe) >= sleeps + 3)
+    return began, now_ms()
+
+
+def finish(shop, *pipes):
+    """Returns the time of each post by its data, in the order of the queue."""
+    for pipe in pipes:
+        pipe.popen.stdin.close()
+        assert pipe.wait() == 0
+    shop.open_office().arrived()
+    posts = map(json.loads, (shop.office.directory / "log").read_text().splitlines())
+    return {post["data"]: post["time_ms"] for post in posts}
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("outage", ["down", "frozen"])
+def test_lines_stay_unread_in_an_outage_and_keep_their_times(shop, outage):
+    if outage == "down":
+        shop.down()
+    else:
+        freeze(shop.process.pid)
+    pipe, lines = start_waiting(shop), numbered("reading", 6)
+    printed = {line: print_apart(pipe, [line]) for line in lines}
+    assert unread(pipe) == len(as_input(lines))
+    if outage == "down":
+        shop.up()
+    else:
+        shop.process.send_signal(signal.SIGCONT)
+    times = finish(shop, pipe)
+    assert list(times) == ["first", *lines]
+    assert all(began - 2 <= times[line] <= noted + 2 for line, (began, noted) in printed.items())
+    assert min(times[line] - began for line, (began, _) in printed.items()) < 50
+
+
+@pytest.mark.sanitize
+def test_a_list_has_one_time_wherever_it_begins_in_a_call(shop):
+    shop.down()
+    pipe = start_waiting(shop)
+    lists = [numbered(prefix, count) for prefix, count in (("a", 1500), ("b", 1000), ("c", 1500))]
+    for lines in lists:
+        print_apart(pipe, lines)
+    shop.up()
+    times = finish(shop, pipe)
+    assert [len({times[line] for line in lines}) for lines in lists] == [1, 1, 1]
+
+
+@pytest.mark.sanitize
+def test_no_call_exceeds_its_limits_to_finish_a_list(shop):
+    lines = [*numbered("", 9000), *bulk(5, 32768), *bulk(3000, 50, "line")]
+    began = now_ms()
+    shop.queue(lines)
+    ended = now_ms()
+    times = finish(shop)
+    assert list(times) == lines
+    assert [began - 2, *times.values(), ended] == sorted([began - 2, *times.values(), ended])
+
+
+def test_a_call_begins_after_the_last_post_even_after_a_restart(shop):
+    shop.queue(["earlier"])
+    shop.restart()
+    shop.local_call("post", b"a\nb\nc\n", lines="yes", times="0,2:0,1:1")
+    times = finish(shop)
+    assert [ms - times["earlier"] for ms in times.values()] == [0, 1, 1, 2]
+
+
+def test_the_clocks_of_post_may_differ_from_those_of_the_daemon(net, shop):
+    offsets = net.directory / "offsets"
+    offsets.write_bytes(struct.pack("qqq", -10**9, 0, 86400))  # as in a time namespace
+    shop.down()
+    began = now_ms()
+    pipe = start_waiting(shop, env={**preloaded("clock_shim", net.directory),
+                                    "CLOCK_SHIM": str(offsets)})
+    print_apart(pipe, ["second"])
+    time.sleep(0.5)
+    printed, _ = print_apart(pipe, ["third"])
+    shop.up()
+    times = finish(shop, pipe)
+    assert began - 2 <= times["first"] < times["second"] < times["third"] - 400
+    assert printed - 2 <= times["third"] <= now_ms()
