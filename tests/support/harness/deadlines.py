@@ -1,6 +1,6 @@
 """Commands that run until their --wait is over."""
 
-from net import ms
+from net import ms, wait_until
 
 
 def run_into_deadline(run, had_time):
@@ -14,3 +14,19 @@ def run_into_deadline(run, had_time):
         if had_time(done):
             return done
     raise AssertionError(f"unexpected results: {done.stdout[:2000]} {done.stderr}")
+
+
+def run_briefly(run, is_expected):
+    """Repeats run("--wait", DURATION) until is_expected(process), and returns that process.
+
+    A short wait can end in a passing state, such as a repeated Register, or before a busy machine
+    has answered. The command must therefore be safe to repeat. The duration doubles up to 3.2 s."""
+    def attempt():
+        attempts.append(run("--wait", ms(50 << min(len(attempts), 6))))
+        return is_expected(attempts[-1])
+    attempts = []
+    try:
+        wait_until(attempt, 30)
+    except AssertionError as error:
+        raise AssertionError(f"last attempt: {attempts[-1:]}") from error
+    return attempts[-1]

@@ -7,9 +7,11 @@ import os
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import client
 from api_host import ApiHost
+from deadlines import run_briefly
 from net import SLOW, wait_until
 
 # It leaves out padding, because a kill could tear a line that takes several writes.
@@ -54,6 +56,13 @@ class ValueHost(ApiHost):
         done = self.run(*options, **how)
         assert (done.returncode, done.stdout) == (status, b""), done.stderr
         assert reason in done.stderr.decode()
+
+    def gives_up(self, reason, *options):
+        """Asserts that a command always exits with 69 at its --wait, and soon for that reason."""
+        def has_reason(done):
+            assert (done.returncode, done.stdout) == (69, b""), done.stderr
+            return reason in done.stderr.decode()
+        run_briefly(partial(self.run, *options), has_reason)
 
     def put(self, values):
         """Writes a dict of texts, and returns stderr."""

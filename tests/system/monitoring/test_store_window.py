@@ -2,8 +2,10 @@
 
 import struct
 import time
+from functools import partial
 
 from api_host import ApiHost
+from deadlines import run_briefly
 from fixtures import preloaded
 from journal_host import JournalHost, single
 from net import PEER, SLOW, freeze, wait_until
@@ -50,35 +52,39 @@ def test_doctor_names_the_setting_that_limits_the_window(net):
     assert "max_age" in cure()
 
 
+def receive_until(host, stdout, warning=None):
+    """Asserts that `receive` soon prints these messages, with that warning or without any."""
+    def is_expected(done):
+        return (done.returncode, done.stdout) == (0, stdout) and (
+            warning in done.stderr if warning else not done.stderr)
+    run_briefly(partial(host.run, "receive"), is_expected)
+
+
 def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
     host = single(net, peer__name="office")
     other = JournalHost(net, "shop", peer__name="shop").up()
     other.send(["sale"])
     host.wait_status(store_messages=1, machines=2, neighbors=1)
-    done = host.run("receive", "--wait=0.2")
-    assert (done.returncode, done.stdout, done.stderr) == (0, b"sale\n", b"")
+    receive_until(host, b"sale\n")
     other.down()
     host.wait_status(neighbors=0)
-    done = host.run("receive", "--wait=0.2")
-    assert (done.returncode, done.stdout) == (0, b"sale\n")
-    assert b"has no neighbor, so messages may be missing" in done.stderr
+    receive_until(host, b"sale\n", b"has no neighbor, so messages may be missing")
     host.restart()  # the seed now lists it alone, but it knows the shop
     host.send(["refund"])
-    assert b"has no neighbor" in host.run("receive", "--wait=0.2").stderr
+    receive_until(host, b"sale\nrefund\n", b"has no neighbor")
 
 
 def test_receive_does_not_warn_on_the_only_machine(net):
     host = single(net)
     host.send(["sale"])
-    done = host.run("receive", "--wait=0.2")
-    assert (done.returncode, done.stdout, done.stderr) == (0, b"sale\n", b"")
+    receive_until(host, b"sale\n")
 
 
 def test_receive_warns_on_a_new_machine_that_reaches_no_seed(net):
     net.start_seeds(1)[0].kill()
     host = JournalHost(net).up()
     host.send(["sale"])
-    assert b"messages may be missing" in host.run("receive", "--wait=0.2").stderr
+    receive_until(host, b"sale\n", b"messages may be missing")
 
 
 def test_receive_does_not_wait_long_for_a_frozen_daemon_to_name_its_neighbors(net):

@@ -168,7 +168,8 @@ def test_an_office_is_found_after_a_stranger_has_taken_its_address(net, open_pee
 
 def test_a_call_ends_in_time_although_nobody_answers(net, open_peer):
     def ends_in_time():
-        with contextlib.suppress(TimeoutError):  # the library waits one second longer
+        # The library waits one second longer, and a busy daemon may get the call too late.
+        with contextlib.suppress(TimeoutError, BlockingIOError):
             return not peer.query("sell", machine="office", timeout=0.1)
     seed, office, till = office_and_till(net, overlay__dial_timeout="10m", liveness__timeout="10m")
     peer = open_peer(till)

@@ -232,7 +232,7 @@ def test_a_table_that_is_full_of_remote_values_says_so_and_recovers(net):
     host.wait_status(values_full=2, values=4)
     assert "refuses those of other machines" in findings(host)
     wait_until(lambda: host.process.log_has("max_values"), 10, "the log says so")
-    host.fails(69, "the table is full", "--get", "f", "--wait", "0.1")
+    host.gives_up("the table is full", "--get", "f")
     other.succeeds("--put", "--json", input=b"".join(
         b'{"key":"%c","deleted":true}\n' % key for key in b"abcd"))
     wait_until(lambda: host.status()["values_full"] < 2, 30, "there is room")
@@ -244,7 +244,7 @@ def test_a_table_that_was_never_complete_knows_of_no_miss(net):
     host = ValueHost(net).up()
     host.put({"own": "1"})  # which waits until the daemon has given up on neighbors
     for options in ["--get", "a"], ["--values", "a"]:
-        host.fails(69, "no neighbor holds values", *options, "--wait", "0.01")
+        host.gives_up("no neighbor holds values", *options)
     host.restart()
     host.wait_status(values=1)
     assert host.status()["values_complete"] == 0
@@ -254,7 +254,7 @@ def test_a_table_knows_of_no_miss_while_its_first_neighbor_answers(net):
     host = single(net)
     host.fails(1, "no such value", "--get", "a")
     value_link(host)
-    host.fails(69, "the exchange is still going on", "--get", "a", "--wait", "0.01")
+    host.gives_up("the exchange is still going on", "--get", "a")
 
 
 def test_a_daemon_that_lacks_a_value_neither_confirms_nor_denies_it(net):
@@ -308,7 +308,7 @@ def test_a_new_machine_that_is_cut_off_knows_of_no_miss(net):
     old.down()
     new = ValueHost(net, name="new").up()
     for options in ["--get", "a"], ["--values"]:
-        new.fails(69, "has not yet received the values", *options, "--wait", "0.3")
+        new.gives_up("has not yet received the values", *options)
     assert new.status()["values_complete"] == 0
     reader = new.pipeline("--get", "a", "--wait", "100")
     new.process.send_signal(signal.SIGSTOP)  # a seed without a state_dir would call it alone

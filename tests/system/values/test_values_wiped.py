@@ -48,7 +48,7 @@ def test_a_wiped_machine_waits_for_the_others_after_a_restart_of_the_seed(net):
     net.seed(0)
     waits_for(wiped.up(), "kept")
     assert QUEUED in wiped.put({"other": "1"})
-    wiped.fails(69, "kept is absent", "--members", "--all", "--wait", "1")
+    wiped.gives_up("kept is absent", "--members", "--all")
     kept.up()
     for host in kept, wiped:
         host.wait_values({"mode": "real", "other": "1"})
