@@ -34,4 +34,9 @@ bool message_is_digits(const void *text, size_t n);
 enum err MUST_CHECK codec_decode_any(const void *body, size_t n,
 				     struct message *out, const char **why);
 
+#define MESSAGE_OPENING "{\"type\":\"Message\",\"origin\":\""
+/* Returns how many of n bytes precede the first character of the data, or 0
+ * unless they begin a Message in this form. Its rest may be missing. */
+size_t message_envelope_bytes(struct opening *last, const void *body, size_t n);
+
 #endif

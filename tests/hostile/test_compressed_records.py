@@ -1,4 +1,5 @@
-"""A member sends compressed records that break docs/protocol.md. It loses only that link."""
+"""A member sends compressed or folded records that break docs/protocol.md. It loses only that
+link."""
 
 import struct
 
@@ -42,13 +43,35 @@ INVALID = {
 }
 
 
-def link(net, host, packs):
+def folded_ping(size, padded):
+    """A Liveliness of `size` bytes, folded to `padded`. Its blanks are repeated envelopes."""
+    start = frame(PING.ljust(size - 9) + b"}")[:8 + len(PING)]
+    whole, rest = divmod(size - len(start) - 1, 255)
+    blanks = b"\x80\x00\xff" + b"".join(bytes([at, ord(" ")]) for at in range(255))
+    return (b"\xf0" + struct.pack(">H", len(start)) + start + blanks + b"\x80\xff\x00" * whole
+            + bytes([0x80, rest, 0]) + b"\x00\x01}").ljust(padded, b"\0")
+
+
+VALID_FOLDED = folded_ping(RECORD_MAX, RECORD_MAX // 4)
+INVALID_FOLDED = {
+    "too little padding": folded_ping(RECORD_MAX, RECORD_MAX // 4 - 1),
+    "more than a record": folded_ping(RECORD_MAX + 1, RECORD_MAX),
+    "cut": folded_ping(100, 0)[:-1],
+    "an unknown step": folded_ping(100, 0) + b"\xc0\x00",
+    "no content": b"\xf0",
+    "zstd": VALID,
+    "empty": b"",
+}
+
+
+def link(net, host, packs, **offer):
     conn = Conn(host.listen)
     conn.send_bytes(frame({"type": "Peer Request", **net.fake().who, "neighbors": 0,
-                           "packs": packs}))
+                           "packs": packs, **offer}))
     assert conn.recv().type == "Identity"
     reply = conn.recv().fields
     assert (reply["verdict"], "packs" in reply) == ("accepted", packs >= 2)
+    assert ("folds" in reply) == ("revision" in offer and "far" in offer)
     return conn
 
 
@@ -70,5 +93,22 @@ def test_an_invalid_record_ends_only_its_link(net):
             assert conn.ends(), name
     with link(net, victim, 1) as conn:
         send_compressed(conn, VALID)
+        assert conn.ends(), "it was not agreed"
+    assert travels_compressed(honest, victim)
+
+
+@pytest.mark.sanitize
+def test_an_invalid_folded_record_ends_only_its_link(net):
+    victim, honest = gather(net, keyed_machine(net, "victim", liveness__timeout="1h"),
+                            keyed_machine(net, "honest", True))
+    for name, data in INVALID_FOLDED.items():
+        with link(net, victim, 0, revision=1, far=True) as conn:
+            send_compressed(conn, VALID_FOLDED)
+            while conn.recv().fields.get("nonce") != 77:
+                pass
+            send_compressed(conn, data)
+            assert conn.ends(), name
+    with link(net, victim, 0, far=True) as conn:
+        send_compressed(conn, VALID_FOLDED)
         assert conn.ends(), "it was not agreed"
     assert travels_compressed(honest, victim)

@@ -1,11 +1,13 @@
-"""Helpers for the tests of [store] compress."""
+"""Helpers for the tests of [store] compress, and of folded records."""
 
 import noise
+from fixtures import preloaded
 from journal_host import bulk
 from machine_helpers import machine
 from net import wait_until
 
 BULK_BYTES = 200_000
+SHORT_MESSAGES = 500
 
 
 def keyed_machine(net, name, compress=False, **settings):
@@ -26,3 +28,31 @@ def travels_compressed(sender, receiver):
     sender.send(lines)
     wait_until(lambda: set(lines) <= set(receiver.texts()))
     return receiver.status()["bytes_in"] - before["bytes_in"] < BULK_BYTES
+
+
+def make_distant(host):
+    """From its next start, the daemon measures a long round trip on all connections."""
+    host.env.update(preloaded("distance_shim", host.directory))
+    return host
+
+
+def bytes_per_message(sender, receiver):
+    """Sends messages of 100 bytes that must arrive whole, and returns what each took on the link:
+    about 220 bytes if it is plain, 115 if it is folded, and under 50 if it is compressed."""
+    for host in sender, receiver:
+        host.wait_status(neighbors=1)
+    before = receiver.status()
+    lines = bulk(SHORT_MESSAGES, 100, f"after {before['store_messages']} ")
+    sender.send(lines)
+    wait_until(lambda: set(lines) <= set(receiver.texts()))
+    after = receiver.status()
+    copies = after["duplicates"] - before["duplicates"]  # if two dials have crossed
+    return (after["bytes_in"] - before["bytes_in"]) / (SHORT_MESSAGES + copies)
+
+
+def link_kind(first, second):
+    """Returns "plain", "folded" or "compressed". Both directions must agree."""
+    sizes = bytes_per_message(first, second), bytes_per_message(second, first)
+    kinds = {"plain" if n > 190 else "folded" if n > 100 else "compressed" for n in sizes}
+    assert len(kinds) == 1, sizes
+    return kinds.pop()

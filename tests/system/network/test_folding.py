@@ -1,0 +1,66 @@
+"""Folded records between processes. tests/unit/wire/test_fold.c has the codec."""
+
+import subprocess
+
+import pytest
+from build_helpers import CC
+from client import frame
+from compression_helpers import keyed_machine, link_kind, make_distant
+from journal_host import bulk
+from machine_helpers import gather
+from net import PEER
+from value_host import ValueHost
+
+
+@pytest.mark.parametrize("distant", ["acceptor", "dialer", "neither"])
+def test_the_distance_that_one_side_measures_covers_both_directions(net, distant):
+    hosts = {name: keyed_machine(net, name) for name in ("acceptor", "dialer")}
+    if distant in hosts:
+        make_distant(hosts[distant])
+    gather(net, *hosts.values())
+    assert link_kind(*hosts.values()) == ("plain" if distant == "neither" else "folded")
+
+
+@pytest.mark.sanitize
+def test_a_relayed_link_folds_messages_and_values(net):
+    def cost_of_values(prefix):
+        before = shop.status()["bytes_in"]
+        added = {f"{prefix}.{i}": text for i, text in enumerate(bulk(100, 1000))}
+        office.put(added)
+        values.update(added)
+        shop.wait_values(values)
+        return shop.status()["bytes_in"] - before
+
+    office, = gather(net, keyed_machine(net, "office", kind=ValueHost))
+    shop = make_distant(keyed_machine(net, "shop", kind=ValueHost, peer__relay="yes")).up()
+    assert link_kind(office, shop) == "folded"
+    values = {}
+    # Base64 would take 137,000 bytes. A comparison of the tables may send some values twice.
+    assert any(cost_of_values(attempt) < 125_000 for attempt in range(3))
+
+
+@pytest.mark.parametrize("has_libzstd", [True, False], ids=["zstd", "no zstd"])
+def test_compression_wins_unless_the_dialer_lacks_libzstd(net, has_libzstd):
+    office, shop = keyed_machine(net, "office", True), make_distant(keyed_machine(net, "shop"))
+    if not has_libzstd:
+        subprocess.run([*CC, "-shared", "-xc", "/dev/null", "-o", net.directory / "libzstd.so.1"],
+                       check=True)
+        shop.env["LD_LIBRARY_PATH"] = str(net.directory)
+    gather(net, office, shop)
+    assert link_kind(office, shop) == ("compressed" if has_libzstd else "folded")
+
+
+def test_a_program_without_a_daemon_catches_up_on_folded_messages(net):
+    def cost_of_reading():
+        before = office.status()["bytes_out"]
+        done = net.run(*shop.prefix, PEER, "receive", "--ordered", "--count=1000", env=shop.env)
+        assert done.stdout.decode().splitlines() == lines
+        return office.status()["bytes_out"] - before
+
+    office, = gather(net, keyed_machine(net, "office"))
+    shop, lines = make_distant(keyed_machine(net, "shop")), bulk(1000, 100)
+    with net.fake() as fake:
+        fake.link(office.listen).send_bytes(b"".join(frame(fake.next_message(t)) for t in lines))
+        office.wait_status(store_messages=len(lines))
+    # A plain link takes 220,000 bytes. If two dials cross, some messages are sent twice.
+    assert any(cost_of_reading() < 170_000 for _ in range(3))
