@@ -1,6 +1,5 @@
 """[hooks] post_retry_for, and receipts. unit/core/test_post_search.c has the decisions."""
 
-import contextlib
 import errno
 import re
 import socketserver
@@ -32,10 +31,10 @@ PARTIAL = """cat >offer; exec <offer
 sed '$d' offer | grep -q oops && touch inside
 grep -qv oops offer || mv inside once
 """
-# Holds the run for a lone post with "gate" until the file of that name is gone.
+# Holds the run for a lone post with "gateN" until open_gate().
 GATED = """cat >offer; exec <offer
-if [ "$(wc -l <offer)" = 1 ] && grep -q gate offer; then
-    touch started; while [ -e gate ]; do sleep 0.02; done
+if [ "$(wc -l <offer)" = 1 ] && gate=$(grep -o 'gate[0-9]' offer); then
+    touch $gate.reached; until [ -e $gate.open ]; do sleep 0.02; done
 fi
 """
 # Stores posts one by one, with receipts.
@@ -66,18 +65,34 @@ def follow_doctor(host):
     host.wait_status(posts_waiting=0)
 
 
-@contextlib.contextmanager
-def search_at_gate(host, *posts):
-    """Yields the connection of a batch from run 1, while GATED holds its first post.
+def shifted_clock(net, host):
+    """Returns a function that puts the host's monotonic clock so many seconds ahead."""
+    def shift(seconds):
+        with clock.open("r+b", 0) as file:
+            file.write(struct.pack("3q", 0, 0, seconds))
 
-    At the end, that search has had the handler for more than a turn.
-    """
-    (host.directory / "gate").touch()
-    search = offer(host, batch(1, 0, b"oops gate", *posts))
-    wait_until((host.directory / "started").exists)
-    yield search
+    clock = net.directory / "clock"
+    clock.write_bytes(bytes(24))
+    host.env = {**preloaded("clock_shim", net.directory), "CLOCK_SHIM": str(clock)}
+    return shift
+
+
+def await_gate(host, number):
+    wait_until((host.directory / f"gate{number}.reached").exists)
+
+
+def open_gate(host, number):
+    """The run at that gate lasts longer than the shortest turn."""
+    await_gate(host, number)
     time.sleep(0.25)
-    (host.directory / "gate").unlink()
+    (host.directory / f"gate{number}.open").touch()
+
+
+def begin_search(host, *posts):
+    """Returns the connection of a batch of run 1, whose first post is bad and at gate 1."""
+    conn = offer(host, batch(1, 0, b"oops gate1", *posts))
+    await_gate(host, 1)
+    return conn
 
 
 def line_up(host, data):
@@ -164,24 +179,55 @@ def test_a_full_queue_is_retried_in_order_behind_other_posts_but_overfills_only_
 @pytest.mark.sanitize
 def test_a_search_lets_another_sender_in_and_keeps_its_batch(net):
     host = collector(net, GATED + CHOOSY).up()
-    with search_at_gate(host, b"a", b"oops", b"b") as search:
-        other = line_up(host, batch(2, 0, b"other"))
+    search = begin_search(host, b"a", b"oops", b"b")
+    other = line_up(host, batch(2, 0, b"other"))
+    open_gate(host, 1)
     assert (answer(other), answer(search)) == ((2, 1), (1, 4))
     assert (collected(host), rejected(host)) == (["other", "a", "b"], 2)
 
 
 def test_a_failure_in_a_later_turn_is_answered_with_the_mark(net):
     host = collector(net, GATED + CHOOSY).up()
-    with search_at_gate(host, b"down") as search:
-        pass
+    search = begin_search(host, b"down")
+    open_gate(host, 1)
     assert answer(search) == (1, 1)
+
+
+def test_a_turn_is_as_long_as_the_run_for_a_slow_sender(net):
+    host = collector(net, GATED + CHOOSY)
+    shift = shifted_clock(net, host)
+    search = begin_search(host.up(), b"oops gate3", b"a")
+    slow = line_up(host, batch(2, 0, b"gate2"))
+    open_gate(host, 1)
+    await_gate(host, 2)
+    shift(9)
+    open_gate(host, 2)
+    await_gate(host, 3)
+    late = line_up(host, batch(3, 0, b"late"))
+    open_gate(host, 3)
+    assert [answer(conn) for conn in (search, slow, late)] == [(1, 3), (2, 1), (3, 1)]
+    assert collected(host) == ["gate2", "a", "late"]
+
+
+def test_a_search_that_gets_no_further_turn_is_answered_with_the_mark(net):
+    host = collector(net, GATED + CHOOSY)
+    shift = shifted_clock(net, host)
+    search = begin_search(host.up(), b"gate2")
+    with line_up(host, batch(1, 1, b"gate2")):
+        open_gate(host, 1)
+        await_gate(host, 2)
+        shift(31)
+        answer(offer(host, batch(3, 0), within_ms=2000))  # this wakes the batches in line
+        assert answer(search) == (1, 1)
+        open_gate(host, 2)
 
 
 @pytest.mark.sanitize
 def test_a_paused_search_skips_what_a_repeat_has_handled(net):
     host = collector(net, GATED + CHOOSY).up()
-    with search_at_gate(host, b"a", b"b") as search:
-        repeat = line_up(host, batch(1, 1, b"a"))
+    search = begin_search(host, b"a", b"b")
+    repeat = line_up(host, batch(1, 1, b"a"))
+    open_gate(host, 1)
     assert answer(repeat) == answer(search) == (1, 2)
     assert collected(host) == ["a"]
 
@@ -232,13 +278,11 @@ def test_receipts_need_no_setting_and_echoed_data_is_none(net):
 def test_a_hang_after_progress_makes_the_other_posts_of_its_batch_rest(net):
     script = f"echo seedpeer-stored {post_id(1, 1).hex()}; [ ! -e hanging ] || exit 0; "
     host = collector(net, script + "touch hanging; while echo; do sleep 0.02; done")
-    clock = net.directory / "clock"
-    clock.write_bytes(bytes(24))
-    host.env = {**preloaded("clock_shim", net.directory), "CLOCK_SHIM": str(clock)}
-    with offer(host.up(), batch(1, 0, b"a", b"b")) as first, clock.open("r+b", 0) as file:
+    shift = shifted_clock(net, host)
+    with offer(host.up(), batch(1, 0, b"a", b"b")) as first:
         wait_until((host.directory / "hanging").exists)
         wait_until(lambda: answer(offer(host, batch(2, 0, b"c"), 300)).startswith("busy"))
-        file.write(struct.pack("3q", 0, 0, 301))
+        shift(301)
         assert answer(first) == (1, 1)
     assert "other senders go first" in deliver(host, 1, 1, b"b")
     assert deliver(host, 2, 0, b"c") == (2, 1)
