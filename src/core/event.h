@@ -50,6 +50,7 @@ enum event_kind {
 	EV_SINGLE,
 	EV_RESTORE, /* see core/persist.h */
 	EV_VALUES,  /* the shell has changed the table of values */
+	EV_READ,    /* a read waits for the values of a machine (R25) */
 	EV_STOP     /* leave; the last one */
 };
 

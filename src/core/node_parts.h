@@ -12,7 +12,7 @@ struct node {
 	struct membership m;
 	struct gossip g;
 	struct exchange *x; /* or NULL */
-	struct machine_list *expected; /* if there is x */
+	struct expected *expected; /* if there is x */
 };
 
 #endif

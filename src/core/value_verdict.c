@@ -32,6 +32,28 @@ static bool knows_all(const struct value_outlook *o, enum value_action action)
 	       (o->exchange == EXCHANGE_NONE && o->disk != DISK_FAILING);
 }
 
+static struct value_result explain_missing(const struct value_outlook *o)
+{
+	if (o->presence == PRESENCE_LIVE)
+		return value_failure(VALUE_UNKNOWN,
+				     NOT_RECEIVED "%s is a live member, but no "
+						  "link has brought its values",
+				     o->missing);
+	if (o->presence == PRESENCE_UNKNOWN)
+		return value_failure(VALUE_UNKNOWN,
+				     NOT_RECEIVED
+				     "no link has brought those of %s; "
+				     "'" PEER_COMMAND " members' shows whether "
+				     "it is running",
+				     o->missing);
+	return value_failure(VALUE_UNKNOWN,
+			     NOT_RECEIVED
+			     "%s is absent; if it is gone for good, run "
+			     "'" SEED_COMMAND " --to forget %s' for each seed, "
+			     "and restart the daemon",
+			     o->missing, o->missing);
+}
+
 static struct value_result explain_doubt(const struct value_outlook *o,
 					 bool doubted)
 {
@@ -52,13 +74,7 @@ static struct value_result explain_doubt(const struct value_outlook *o,
 		why = "the table was full and still lacks values of other "
 		      "machines; no complete neighbor has sent them";
 	else if (*o->missing != '\0')
-		return value_failure(
-			VALUE_UNKNOWN,
-			NOT_RECEIVED
-			"%s is absent; if it is gone for good, run "
-			"'" SEED_COMMAND " --to forget %s' for each seed, "
-			"and restart the daemon",
-			o->missing, o->missing);
+		return explain_missing(o);
 	return value_failure(VALUE_UNKNOWN, "%s", why);
 }
 

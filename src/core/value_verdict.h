@@ -33,15 +33,20 @@ enum value_company {
 
 enum disk_state { DISK_NONE, DISK_WORKING, DISK_FAILING };
 
+/* Whether a machine runs, as far as the links and the seeds' lists tell. */
+enum presence { PRESENCE_UNKNOWN, PRESENCE_LIVE, PRESENCE_ABSENT };
+
 struct value_outlook {
 	enum table_state table;
 	enum exchange_state exchange;
 	enum value_company company;
 	enum disk_state disk;
+	unsigned links; /* the number of links that carry values */
 	uint64_t taken; /* a neighbor has the local writes up to this serial */
 	uint64_t taken_sealed; /* and one that keeps their seals */
 	/* A machine whose values an incomplete table awaits; or empty. */
 	char missing[ABOUT_NAME_MAX + 1];
+	enum presence presence; /* of the missing machine */
 	bool catching_up; /* a neighbor's answer to Sums is due */
 	bool outage;      /* the neighbors may be cut off too (R23) */
 	bool doubted;     /* a key of this read is in doubt (core/doubts.h) */

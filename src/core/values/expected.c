@@ -4,7 +4,16 @@
 
 #include <string.h>
 
-void expected_add(struct machine_list *l, const struct step *s,
+/* A machine may have started again at another address. */
+static void note_run(struct machine_list *l, const struct member_record *m)
+{
+	for (size_t i = 0; i < l->n; i++)
+		if (about_compare_names(l->v[i].about, m->about) == 0 &&
+		    l->v[i].id.incarnation <= m->id.incarnation)
+			l->v[i].id = m->id;
+}
+
+void expected_add(struct expected *e, const struct step *s,
 		  const struct member_list *machines)
 {
 	const struct config *c = s->n->config;
@@ -15,26 +24,53 @@ void expected_add(struct machine_list *l, const struct step *s,
 		if (strcmp(a.name, c->peer.about.name) != 0 &&
 		    (!c->security.require_signed ||
 		     strcmp(a.tags, MACHINE_SIGNS) == 0))
-			machine_list_merge(l, &machines->v[i]);
+			machine_list_merge(&e->machines, &machines->v[i]);
+		note_run(&e->machines, &machines->v[i]);
 	}
+}
+
+void expected_note_list(struct expected *e, const struct step *s,
+			const struct msg_peer_list *list)
+{
+	const struct addr_list *peers = &list->peers;
+
+	if (s->x == NULL)
+		return;
+	if (list->incomplete || peers->n >= s->n->config->overlay.sample)
+		e->partial_ms = s->now;
+	for (size_t i = 0; i < e->machines.n; i++)
+		if (addr_is_among(&e->machines.v[i].id.addr, peers->v,
+				  peers->n))
+			e->listed_ms[i] = s->now;
 }
 
 /* A machine writes its record (R26) after its first exchange, so a whole answer
  * that has the record has its values. A record from an interrupted answer or a
  * damaged file proves nothing, unless it says that the machine is forgotten. */
-const struct member_record *expected_missing(const struct machine_list *l,
+const struct member_record *expected_missing(const struct expected *e,
 					     const struct step *s)
 {
 	if (s->x == NULL || s->x->table.complete)
 		return NULL;
-	for (size_t i = 0; i < l->n; i++) {
-		struct about a = about_split(l->v[i].about);
+	for (size_t i = 0; i < e->machines.n; i++) {
+		struct about a = about_split(e->machines.v[i].about);
 		struct machine_key key = machine_key(a.name);
 		const struct value *v =
 			table_find(&s->x->table, text_of(key.s));
 
 		if (v == NULL || !(s->x->informed || value_record(v).deleted))
-			return &l->v[i];
+			return &e->machines.v[i];
 	}
 	return NULL;
+}
+
+enum presence expected_presence(const struct expected *e, const struct step *s,
+				const struct member_record *m, int64_t since_ms)
+{
+	int64_t listed_ms = e->listed_ms[m - e->machines.v];
+
+	if (links_by_addr(s->n, &m->id.addr) != LINK_NONE ||
+	    (listed_ms != 0 && listed_ms >= since_ms))
+		return PRESENCE_LIVE;
+	return e->partial_ms >= since_ms ? PRESENCE_UNKNOWN : PRESENCE_ABSENT;
 }

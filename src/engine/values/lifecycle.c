@@ -208,6 +208,7 @@ void values_tell(struct values *v, struct figures *f)
 	GAUGE("max_values_percent", "max_values_percent", "Share of [store] max_values that is in use", 100 * t->live_bytes / limit),
 	GAUGE("max_deleted_percent", "max_deleted_percent", "Share of [store] max_deleted that is in use", 100 * t->mark_bytes / mark_limit),
 	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.table == TABLE_COMPLETE || value_completes_alone(&o)),
+	GAUGE("value_links", "value_links", "Links that carry values: those to other daemons", o.links),
 	GAUGE("unknown_values", "unknown_values", "Owned keys for which a write arrived only without its signature", t->doubts.count + t->doubts.all),
 	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
 	GAUGE("values_failed", "values_failed", "Keys for which the value hook has failed", hook->failed),

@@ -21,6 +21,11 @@ void hub_spread_values(struct hub *h)
 	hub_step(h, &(struct event){ .kind = EV_VALUES });
 }
 
+void hub_check_missing(struct hub *h)
+{
+	hub_step(h, &(struct event){ .kind = EV_READ });
+}
+
 void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx)
 {
 	mutex_lock(&h->mu);

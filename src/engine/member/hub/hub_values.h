@@ -12,6 +12,8 @@ struct value_table *hub_lock_values(struct hub *h);
 void hub_unlock_values(struct hub *h);
 /* Sends the neighbors the records that were merged into the table. */
 void hub_spread_values(struct hub *h);
+/* Asks the seeds again whether the machine runs that a read waits for. */
+void hub_check_missing(struct hub *h);
 /* Registers `changed`, which is called under node.mu after each change of the
  * table, or of the node's part of the outlook. NULL unregisters it. */
 void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx);
