@@ -2,7 +2,8 @@
  *
  * A peer is one process, a number that is never used twice. It lives at a
  * place, which is an address; who starts again there is another peer with a
- * larger incarnation. All peers are at hosts of their own.
+ * larger incarnation. Each place is a host of its own, unless --programs puts
+ * consecutive places on the ports of one host.
  */
 #ifndef SIM_PEERS_H
 #define SIM_PEERS_H
@@ -62,6 +63,7 @@ struct peer {
 	uint32_t *said; /* the numbers of its messages, by seq - 1 */
 	size_t said_n, said_cap;
 	uint32_t place;
+	uint32_t host_index; /* how many earlier places are on its host */
 	uint32_t before;     /* who was at this place before it, or NOBODY */
 	uint32_t first_owed; /* messages that were there before its first link
 			      */
@@ -98,7 +100,9 @@ struct sim;
 void peers_init(struct sim *s, uint32_t most);
 void peers_free(struct sim *s);
 struct addr peers_addr(uint32_t place);
-/* Its opposite. */
+/* Returns the address at which a peer listens, even if it is relayed. */
+struct addr peers_listen_addr(const struct peer *p);
+/* The opposite of both. */
 uint32_t peers_place(const struct addr *a);
 /* The newest peer that has or had that address, or NOBODY. */
 uint32_t peers_at(const struct sim *s, const struct addr *a);
@@ -109,6 +113,8 @@ uint64_t peers_time(const struct sim *s, const struct peer *p);
 uint32_t peers_of_run(const struct sim *s, const struct identity *id);
 /* Returns the peer at the other end of that link, or NOBODY. */
 uint32_t peers_neighbor(const struct sim *s, uint32_t peer, uint8_t slot);
+/* Returns whether --programs puts a program, and no daemon, at that place. */
+bool peers_is_program(const struct sim *s, uint32_t place);
 /* Spreads a share evenly over the numbers of peers or places. */
 bool peers_in_share(double share, uint32_t number);
 const struct config *peers_config(const struct sim *s, uint32_t place);

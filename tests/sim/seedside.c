@@ -236,7 +236,7 @@ void seedside_leave(struct sim *s, uint32_t peer)
 			continue;
 		t = new_talk(peer, i, ASK_DEATH);
 		t->death = (struct msg_death){ .id = peers_identity(p),
-					       .reporter = peers_addr(p->place),
+					       .reporter = peers_listen_addr(p),
 					       .reason = DEATH_LEFT,
 					       .has_lease = known->held,
 					       .lease = known->lease };
@@ -320,7 +320,7 @@ static void on_register(struct sim *s, struct talk *t)
 
 	s->seeds.registers++;
 	t->list.registered = true;
-	t->list.you = peers_addr(s->peers.v[t->peer].place);
+	t->list.you = peers_listen_addr(&s->peers.v[t->peer]);
 	t->match = registry_match(d->registry, &t->reg.id);
 	if (renew(s, t)) {
 		fill_list(s, t, &t->reg.id.addr, t->reg.want);
@@ -525,7 +525,7 @@ static enum death_verdict judge(struct sim *s, const struct talk *t)
 {
 	struct registry *r = s->seeds.v[t->seed].registry;
 	const struct msg_death *d = &t->death;
-	struct addr from = peers_addr(s->peers.v[t->peer].place);
+	struct addr from = peers_listen_addr(&s->peers.v[t->peer]);
 	struct registry_entry e;
 
 	if (registry_get(r, &d->id.addr, sim_now(s), &e) != ERR_OK ||

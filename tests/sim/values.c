@@ -53,7 +53,7 @@ bool values_at(const struct sim *s, uint32_t place)
 {
 	double share = s->options.without_values;
 
-	return s->options.writes > 0 &&
+	return s->options.writes > 0 && !peers_is_program(s, place) &&
 	       (place < 2 ||
 		(uint32_t)((place + 1) * share) == (uint32_t)(place * share));
 }

@@ -16,6 +16,7 @@
 #define CONVERGE_MAX_MS 300000
 /* Daemons that others separate meet by chance, once a minute (R6). */
 #define MEET_MAX_MS 7200000
+#define SHARED_HOSTS_MAX_MS 600000 /* ten rotations, with --programs */
 
 struct plan {
 	int64_t heal_ms; /* of the present cut */
@@ -275,12 +276,18 @@ static void check_stalled(struct sim *s, int64_t begin_ms)
 			check_neighbors(s, s->peers.alive[i]);
 }
 
+static int64_t converge_max_ms(const struct options *o)
+{
+	if (o->without_values > 0)
+		return MEET_MAX_MS;
+	return o->programs > 0 ? SHARED_HOSTS_MAX_MS : CONVERGE_MAX_MS;
+}
+
 /* Runs until no daemon lacks anything. */
 static void converge(struct sim *s, uint32_t *best)
 {
 	struct replicas *all = &s->replicas;
-	int64_t most_ms =
-		s->options.without_values > 0 ? MEET_MAX_MS : CONVERGE_MAX_MS;
+	int64_t most_ms = converge_max_ms(&s->options);
 	int64_t begin_ms = sim_now(s);
 	uint32_t peer = NOBODY;
 	const char *lack;
