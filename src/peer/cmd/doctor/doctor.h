@@ -44,6 +44,8 @@ struct findings {
 	struct addr candidate;
 	uint64_t incarnation; /* of either daemon */
 	int64_t started_ms;   /* its start, by clock_ms */
+	/* A daemon here that has neighbors, but none with values; or none. */
+	struct addr secluded;
 	struct buf out;
 };
 
