@@ -18,7 +18,11 @@ def distant_pair(net, released, old, compress=False):
 @only("0.5.0", "0.14.0")
 @pytest.mark.parametrize("old", [0, 1], ids=["acceptor", "dialer"])
 def test_a_distant_link_with_an_old_daemon_stays_plain(net, released, old):
-    assert link_kind(*distant_pair(net, released, old)) == "plain"
+    hosts = distant_pair(net, released, old)
+    assert link_kind(*hosts) == "plain"
+    # A folded record would end the link, and a dial in the other direction would hide that.
+    hosts[old].down()
+    assert not hosts[old].process.log_has("forged record")
 
 
 @only("0.14.0")
