@@ -73,6 +73,13 @@ size_t post_arrivals_rest(const struct post_arrivals *a)
 	return finished != NULL ? finished->bytes : a->latest.bytes;
 }
 
+int64_t post_arrivals_call_ms(const struct post_arrivals *a, int64_t due_ms)
+{
+	int64_t paused_ms = MAX(a->grown_ms + PAUSE_MS, due_ms);
+
+	return MIN(paused_ms, due_ms + ARRIVAL_MAX_MS);
+}
+
 /* --- the parameter: SENT,COUNT:MS,COUNT:MS... --- */
 
 static void write_last_group(const struct post_times *t, struct buf *out)

@@ -31,6 +31,9 @@ void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms);
 struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes);
 /* Returns the unread bytes of an arrival that has been read in part, or 0. */
 size_t post_arrivals_rest(const struct post_arrivals *a);
+/* Returns when to make a call that is due then. It waits briefly for an arrival
+ * that is still growing, whose rest would get a later time in the next call. */
+int64_t post_arrivals_call_ms(const struct post_arrivals *a, int64_t due_ms);
 
 /* The times of one call's lines. Zero-initialize it, and buf_free `text`. */
 struct post_times {

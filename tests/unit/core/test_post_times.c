@@ -46,6 +46,16 @@ TEST(writes_without_a_pause_are_one_arrival_for_up_to_25_ms)
 	buf_free(&a.list);
 }
 
+TEST(a_call_waits_briefly_for_a_growing_arrival)
+{
+	struct post_arrivals a = { 0 };
+
+	post_arrivals_note(&a, 1, 1000);
+	assert_int_equal(post_arrivals_call_ms(&a, 1500), 1500);
+	assert_int_equal(post_arrivals_call_ms(&a, 1000), 1003);
+	assert_int_equal(post_arrivals_call_ms(&a, 976), 1001);
+}
+
 TEST(bytes_that_another_reader_took_lend_their_time_to_no_others)
 {
 	struct post_arrivals a = { 0 };
