@@ -278,12 +278,6 @@ for version in "0.8.0", "0.9.0", "0.10.0", "0.11.0":
 for version in "0.10.0", "0.11.0":
     EXPECTED[version]["test_versions.py::test_the_library_has_the_number_of_this_version"] = (
         "it expects the version number of its own release")
-for differences in EXPECTED.values():
-    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
-                 "test_who_only_publishes_asks_for_no_history"):
-        for host in "v4", "v6":
-            differences[f"test_protocol_document.py::{test}[{host}]"] = (
-                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 EXPECTED["0.12.0"] = {
     "test_versions.py::test_the_library_has_the_number_of_this_version":
@@ -324,6 +318,12 @@ EXPECTED["0.14.0"] = {
     "test_versions.py::test_the_library_has_the_number_of_this_version":
         "it expects the version number of its own release",
 }
+for differences in EXPECTED.values():
+    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
+                 "test_who_only_publishes_asks_for_no_history"):
+        for host in "v4", "v6":
+            differences[f"test_protocol_document.py::{test}[{host}]"] = (
+                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 # From 0.8.0 on, the tests with these names are right, and run.
