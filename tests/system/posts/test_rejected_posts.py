@@ -232,6 +232,19 @@ def test_a_paused_search_skips_what_a_repeat_has_handled(net):
     assert collected(host) == ["a"]
 
 
+def test_a_paused_search_ends_if_the_marks_cannot_tell_what_a_repeat_has_handled(net):
+    host = collector(net, GATED + CHOOSY, faulty_disk=True)
+    host.env["DISK_SHIM_FILE"] = "collected.db"
+    search = begin_search(host.up(), b"gate2")
+    repeat = line_up(host, batch(1, 1, b"gate2"))
+    open_gate(host, 1)
+    await_gate(host, 2)
+    with host.disk("errno", errno.ENOSPC):
+        open_gate(host, 2)
+        assert answer(repeat) == (1, 2) and "collected.db" in answer(search)
+    assert collected(host) == ["gate2"]
+
+
 @pytest.mark.parametrize("has_file", [True, False])
 def test_the_system_log_gets_ten_rejections_of_each_handler_and_the_file_all(net, has_file):
     settings = {"log__directory": "logs" if has_file else "stderr"}
