@@ -94,7 +94,7 @@ def test_lines_stay_unread_in_an_outage_and_keep_their_times(shop, outage):
     times = finish(shop, pipe)
     assert list(times) == ["first", *lines]
     assert all(began - 2 <= times[line] <= noted + 2 for line, (began, noted) in printed.items())
-    assert min(times[line] - began for line, (began, _) in printed.items()) < 50
+    assert min(times[line] - printed[line][0] for line in lines[1:]) < 50
 
 
 @pytest.mark.sanitize
