@@ -160,6 +160,24 @@ TEST(a_field_that_is_no_base64_stays_as_it_is)
 	assert_int_equal(carry_alone(&frame), n);
 }
 
+/* The channel marks only records that have become shorter, so the receiver
+ * would take one of equal size for plain bytes. */
+TEST(a_record_is_folded_only_if_that_saves_a_byte)
+{
+	size_t least_saved = SIZE_MAX;
+
+	for (size_t bytes = 0; bytes < 60; bytes++) {
+		struct buf frame = values_of(bytes);
+		size_t size = fold_record((const uint8_t *)frame.data,
+					  frame.len, folded, &(bool){ false });
+
+		if (size > 0 && frame.len - size < least_saved)
+			least_saved = frame.len - size;
+		buf_free(&frame);
+	}
+	assert_int_equal(least_saved, 1);
+}
+
 #define UNFOLD(text, most) \
 	unfold_record((const uint8_t *)(text), sizeof(text) - 1, content, most)
 /* The example of docs/protocol.md. */
@@ -189,4 +207,13 @@ TEST(an_invalid_record_has_no_content)
 	assert_int_equal(UNFOLD(EXAMPLE "\x80\x01\x01x", 999), 0);
 	assert_int_equal(UNFOLD(EXAMPLE "\x81\x00\x00", 999), 0);
 	assert_int_equal(UNFOLD(EXAMPLE "\xc0\x00", 999), 0);
+}
+
+TEST(a_step_takes_no_byte_from_behind_its_record)
+{
+	static const uint8_t cut[] = "\xf0\x00\x02xy";
+
+	content[1] = 0;
+	assert_int_equal(unfold_record(cut, 4, content, 2), 0);
+	assert_int_not_equal(content[1], 'y');
 }
