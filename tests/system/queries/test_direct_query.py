@@ -9,6 +9,7 @@ import termios
 import time
 
 import client
+import procfs
 import pytest
 from machine_helpers import gather, machine, ping, switch_off, verdicts
 from net import PEER, freeze, wait_until
@@ -43,6 +44,18 @@ def test_a_namesake_is_asked_too(net):
     wait_until(lambda: ping(till, *OFFICE) == (0, ["office ok"] * 2))
 
 
+def test_a_silent_machine_does_not_delay_its_namesake(net):
+    _, office, till = office_and_till(net, overlay__dial_timeout="10m")
+    net.peer(settings={"peer.name": "office", "queries.sell": f"touch {net.directory}/sold"},
+             wait=True)
+    wait_until(lambda: ping(till, *OFFICE) == (0, ["office ok"] * 2))
+    freeze(office.process.pid)
+    asker = till.pipeline("query", "sell", *OFFICE, "--wait=600")
+    wait_until((net.directory / "sold").exists)
+    office.process.send_signal(signal.SIGCONT)
+    assert asker.wait() == 0
+
+
 def test_a_stopped_machine_is_absent_although_its_address_is_silent(net):
     _, office, till = office_and_till(net, overlay__dial_timeout="10m")
     switch_off(net, office)
@@ -59,12 +72,18 @@ def test_another_daemon_at_the_recorded_address_runs_nothing(net):
     assert not (office.directory / "sold").exists()
 
 
+def has_dialed(pid):
+    lines = procfs.read(pid, "net/tcp").splitlines()[1:]
+    return {f"socket:[{line.split()[9]}]" for line in lines} & {*procfs.descriptors(pid).values()}
+
+
 @pytest.mark.slow
 def test_the_wait_begins_after_a_slow_census(net):
     def is_answered():
         """The census and the handler each take 2 s. A pause of this machine may fail a try."""
         freeze(seed.pid)
         asker = till.pipeline("query", "slow", *OFFICE, "--wait=3.5", expect=None)
+        wait_until(lambda: has_dialed(asker.pid), what="its --wait runs")
         time.sleep(2)
         seed.send_signal(signal.SIGCONT)
         return asker.wait() == 0
