@@ -3,8 +3,10 @@
 import array
 import fcntl
 import json
+import os
 import re
 import signal
+import socket
 import struct
 import termios
 import time
@@ -118,6 +120,20 @@ def test_no_call_exceeds_its_limits_to_finish_a_list(shop):
     times = finish(shop)
     assert list(times) == lines
     assert [began - 2, *times.values(), ended] == sorted([began - 2, *times.values(), ended])
+
+
+@pytest.mark.parametrize("kind", ["socket", "pipe"])
+def test_no_read_cuts_a_packet_to_fill_a_call(shop, kind):
+    if kind == "socket":
+        reader, writer = (end.detach() for end in socket.socketpair(type=socket.SOCK_SEQPACKET))
+    else:
+        reader, writer = os.pipe2(os.O_DIRECT)
+    for _ in range(8):
+        os.write(writer, b"1\n" * 1024)
+    os.close(writer)
+    with open(reader, "rb") as packets:
+        assert shop.run(*POST, input=None, stdin=packets).returncode == 0
+    assert shop.status()["posts_waiting"] == 8192
 
 
 def test_a_call_begins_after_the_last_post_even_after_a_restart(shop):
