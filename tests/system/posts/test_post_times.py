@@ -17,7 +17,7 @@ import pytest
 from fixtures import preloaded
 from journal_host import bulk, numbered
 from machine_helpers import as_input
-from net import freeze, wait_until
+from net import PEER, freeze, wait_until
 from test_post_queues import WAIT, Shop
 
 POST = ("post", "log", "--machine=office", *WAIT)
@@ -158,3 +158,12 @@ def test_the_clocks_of_post_may_differ_from_those_of_the_daemon(net, shop):
     times = finish(shop, pipe)
     assert began - 2 <= times["first"] < times["second"] < times["third"] - 400
     assert printed - 2 <= times["third"] <= now_ms()
+
+
+def test_a_clock_that_is_set_back_does_not_age_a_line(net, shop):
+    behind = "unshare", "--time", "--boottime=-1", "--monotonic=-1"
+    if net.run(*behind, "true").returncode != 0:
+        pytest.skip("needs a time namespace")
+    began = now_ms()
+    assert net.run(*behind, *shop.prefix, PEER, *POST, input=b"line\n").returncode == 0
+    assert finish(shop)["line"] >= began - 2
