@@ -29,15 +29,18 @@ void expected_add(struct expected *e, const struct step *s,
 	}
 }
 
-void expected_note_list(struct expected *e, const struct step *s,
+void expected_note_list(struct expected *e, const struct step *s, unsigned seed,
 			const struct msg_peer_list *list)
 {
 	const struct addr_list *peers = &list->peers;
+	bool is_full = peers->n == s->n->config->overlay.sample ||
+		       peers->n == WANT_LIST_MAX;
+	bool is_partial =
+		list->incomplete || (is_full && list->count > peers->n);
 
 	if (s->x == NULL)
 		return;
-	if (list->incomplete || peers->n >= s->n->config->overlay.sample)
-		e->partial_ms = s->now;
+	e->partial_ms[seed] = is_partial ? s->now : 0;
 	for (size_t i = 0; i < e->machines.n; i++)
 		if (addr_is_among(&e->machines.v[i].id.addr, peers->v,
 				  peers->n))
@@ -72,5 +75,8 @@ enum presence expected_presence(const struct expected *e, const struct step *s,
 	if (links_by_addr(s->n, &m->id.addr) != LINK_NONE ||
 	    (listed_ms != 0 && listed_ms >= since_ms))
 		return PRESENCE_LIVE;
-	return e->partial_ms >= since_ms ? PRESENCE_UNKNOWN : PRESENCE_ABSENT;
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX; i++)
+		if (e->partial_ms[i] >= since_ms)
+			return PRESENCE_UNKNOWN;
+	return PRESENCE_ABSENT;
 }

@@ -9,9 +9,9 @@
 struct expected {
 	struct machine_list machines;    /* only grows, so the indexes last */
 	int64_t listed_ms[MACHINES_MAX]; /* when a seed last listed each one */
-	/* When a seed last sent a list that may have left out live peers: a
-	 * full sample, or one from a seed that is still recovering its list. */
-	int64_t partial_ms;
+	/* For each seed: when its last list came, if that may have left out
+	 * live peers, as a full sample or during its recovery; or else 0. */
+	int64_t partial_ms[CONFIG_SEEDS_MAX];
 };
 
 /* Adds the machines whose values this daemon would accept, and notes their new
@@ -19,7 +19,7 @@ struct expected {
 void expected_add(struct expected *e, const struct step *s,
 		  const struct member_list *machines);
 /* Notes which of the machines a seed lists as live peers. */
-void expected_note_list(struct expected *e, const struct step *s,
+void expected_note_list(struct expected *e, const struct step *s, unsigned seed,
 			const struct msg_peer_list *list);
 /* Returns a machine whose values an incomplete table may lack, or NULL. */
 const struct member_record *expected_missing(const struct expected *e,

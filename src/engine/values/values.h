@@ -75,6 +75,7 @@ struct value_call {
 	enum value_action action;
 	char keys[TOPIC_FILTER_MAX];
 	int64_t deadline_ms;
+	bool has_missed; /* a poll of this read has found no value */
 	struct value_write *write;
 	struct value_result result; /* once it has ended */
 };

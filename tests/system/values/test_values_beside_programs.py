@@ -1,6 +1,7 @@
 """What doctor and get say while a daemon has only programs as neighbors."""
 
 import json
+import time
 
 import pytest
 from machine_helpers import machine
@@ -75,3 +76,29 @@ def test_a_machine_is_called_absent_only_while_it_is_not_running(net):
 
     busy_member(net, seed, "web", is_daemon=True)
     wait_until(lambda: "web is a live member" in reason(host))
+
+
+def test_an_absence_is_known_among_more_members_than_a_sample_holds(net):
+    seed, = net.start_seeds(1, seed__period="1h")
+    web = busy_member(net, seed, "web", is_daemon=True)
+    for name in "a", "b", "c":
+        busy_member(net, seed, name, is_daemon=False)
+    host = machine(net, "shop", ValueHost, overlay__dials=1, overlay__sample=1).up()
+    value_link(host, values=False)
+    wait_until(lambda: "web is a live member" in reason(host))
+    web.stop()
+    wait_until(lambda: "web is absent" in reason(host))
+
+
+def test_reads_that_succeed_do_not_ask_the_seed(net):
+    seed, = net.start_seeds(1, seed__period="1h")
+    busy_member(net, seed, "web", is_daemon=True)
+    host = machine(net, "shop", ValueHost, overlay__dials=1).up()
+    value_link(host, values=False)
+    host.put({"own": "1"})
+    host.wait_status(values_complete=0)
+    before = seed.status()["registers"]
+    for _ in range(8):
+        host.succeeds("--get", "own")
+        time.sleep(1)
+    assert seed.status()["registers"] - before < 3  # a late repair or two

@@ -320,15 +320,87 @@ TEST(a_linked_machine_is_live_even_if_no_seed_lists_it)
 	fixture_free(f);
 }
 
-TEST(a_full_sample_proves_no_absence)
+/* Answers the only question of the last step with n of the seed's `count`
+ * peers. None of them is worth a dial. */
+static void list_some(struct fixture *f, size_t n, uint64_t count,
+		      bool incomplete)
+{
+	const struct effect *e = effect_one(f, EF_SEED);
+	struct addr peers[] = { f->node->n.links[0].info.id.addr,
+				f->node->n.links[1].info.id.addr };
+	struct msg_peer_list list = { .count = count,
+				      .peers = { peers, n },
+				      .reachable = true,
+				      .period_ms = PERIOD_MS,
+				      .incomplete = incomplete };
+
+	step(f, &(struct event){ .kind = EV_SEED,
+				 .seed = { .seed = e->seed.seed,
+					   .question = e->seed.question,
+					   .answered = true,
+					   .list = &list } });
+}
+
+/* Returns a daemon that has enough links, awaits web, and has just asked for a
+ * sample of one peer. */
+static struct fixture *renewing_daemon(bool has_reader)
 {
 	struct fixture *f = beside_programs(number_addr(SELF), true);
-	struct addr other = f->node->n.links[0].info.id.addr;
 
+	assert_int_equal(admitted(f, HOST + 1, PROGRAM, 2), 2);
+	renew(f, NULL, 0);
 	f->config.overlay.sample = 1;
 	remember(f, (struct identity){ 7000, host_addr(HOST, DAEMON_PORT) });
-	renew(f, &other, 1);
+	if (has_reader)
+		step_kind(f, EV_READ);
+	assert_true(tick_heard_until(f, EF_SEED, 2 * PERIOD_MS));
+	return f;
+}
+
+TEST(a_full_sample_proves_no_absence)
+{
+	struct fixture *f = renewing_daemon(false);
+
+	list_some(f, 1, 2, false);
+	assert_int_equal(effect_count(f, EF_SEED), 0);
 	check_reason(f, "no link has brought those of web", false);
+	fixture_free(f);
+}
+
+TEST(a_recovering_seed_proves_no_absence)
+{
+	struct fixture *f = renewing_daemon(true);
+
+	list_some(f, 0, 1, true);
+	check_reason(f, "no link has brought those of web", false);
+	fixture_free(f);
+}
+
+TEST(after_a_read_the_whole_list_follows_a_full_sample)
+{
+	struct fixture *f = renewing_daemon(true);
+
+	list_some(f, 1, 2, false);
+	check_reason(f, "no link has brought those of web", false);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_LIST);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.want, WANT_LIST_MAX);
+	list_some(f, 2, 2, false);
+	check_reason(f, "web is absent", true);
+	fixture_free(f);
+}
+
+TEST(no_whole_list_is_asked_for_in_vain)
+{
+	struct fixture *f = renewing_daemon(true);
+
+	list_some(f, 1, WANT_LIST_MAX + 1, false);
+	assert_int_equal(effect_count(f, EF_SEED), 0);
+	fixture_free(f);
+
+	f = renewing_daemon(true);
+	f->node->x->table.complete = true;
+	list_some(f, 1, 2, false);
+	assert_int_equal(effect_count(f, EF_SEED), 0);
 	fixture_free(f);
 }
 
