@@ -123,6 +123,18 @@ TEST(commits_behind_the_lost_blocks_are_saved)
 		}
 }
 
+/* The second pass overwrites 6 of 9 frames. The others have an older page. */
+TEST(frames_of_an_earlier_pass_do_not_replace_the_saved_commits)
+{
+	begin();
+	add(9);
+	assert_int_equal(
+		small_db_run(&queue.db, "PRAGMA wal_checkpoint(RESTART)"), 0);
+	add(6);
+	crash_and_spoil(0, BLOCK);
+	expect(16, true);
+}
+
 TEST(a_lost_sector_spares_the_rest_of_a_short_log)
 {
 	begin();

@@ -164,6 +164,20 @@ TEST(a_rotation_dials_a_full_host_until_its_daemon_is_linked)
 	fixture_free(f);
 }
 
+TEST(a_program_on_a_full_host_gains_no_place_by_naming_another)
+{
+	struct fixture *f = direct_daemon();
+	struct addr a = host_addr(HOST, DAEMON_PORT);
+	struct msg_peer_reply r = { .verdict = PEER_ACCEPTED,
+				    .id = { 7000, host_addr(HOST + 1, 1) } };
+
+	assert_int_equal(admitted(f, HOST, PROGRAM, 2), 2);
+	renew(f, &a, 1);
+	dial_replies(f, effect_one(f, EF_DIAL)->dial.id, &r);
+	assert_int_equal(effect_count(f, EF_ADOPT), 0);
+	fixture_free(f);
+}
+
 TEST(a_search_for_daemons_dials_a_full_host_but_a_repair_does_not)
 {
 	struct fixture *f = direct_daemon();
@@ -363,6 +377,19 @@ TEST(a_full_sample_proves_no_absence)
 
 	list_some(f, 1, 2, false);
 	assert_int_equal(effect_count(f, EF_SEED), 0);
+	check_reason(f, "no link has brought those of web", false);
+	fixture_free(f);
+}
+
+TEST(a_silent_seed_proves_no_absence)
+{
+	struct fixture *f = renewing_daemon(false);
+	struct question q[CONFIG_SEEDS_MAX];
+
+	list_some(f, 1, 2, false);
+	assert_true(tick_heard_until(f, EF_SEED, 2 * PERIOD_MS));
+	assert_int_equal(questions(f, q), 1);
+	seed_silent(f, q[0]);
 	check_reason(f, "no link has brought those of web", false);
 	fixture_free(f);
 }
