@@ -5,7 +5,7 @@ import select
 import signal
 
 import pytest
-from journal_host import single
+from journal_host import bulk, single
 from net import wait_until
 
 RESUME = "--since-last", "--set", "peer.state_dir=marks"
@@ -48,3 +48,19 @@ def test_a_reader_that_outlives_the_stop_causes_no_warning(net):
     with pipe:
         assert (receive.ends(), receive.err()) == (0, "")
         assert pipe.read() == b"job\n"
+
+
+def test_a_second_signal_still_kills_a_receive_whose_pipe_is_full(net):
+    def is_full():
+        return not select.select([], [writer], [], 0)[1]
+    till = single(net)
+    till.send(bulk(3))
+    reader, writer = os.pipe()
+    with open(reader, "rb"), open(writer, "wb"):
+        receive = till.pipeline("receive", *RESUME, stdout=writer, expect=None)
+        wait_until(is_full)
+        receive.send_signal(signal.SIGSTOP)  # so that both signals wait for it
+        os.kill(receive.pid, signal.SIGINT)
+        os.kill(receive.pid, signal.SIGTERM)
+        receive.send_signal(signal.SIGCONT)
+        assert receive.wait() == -signal.SIGTERM
