@@ -14,11 +14,11 @@ BOTH = "--machine", "a", "--machine", "b"
 HOOK = {"hooks__value": "/bin/true"}
 
 
-def add_reader(net, host, address=None):
+def add_reader(net, host, address=None, options=()):
     """Starts a reader that joins by itself, under the name of the host."""
     before = net.known()
     reader = host.pipeline("--receive", "--set", "peer.name=b", "--set", "control.clients=no",
-                           "-l", address or f"{net.host}:0")
+                           "-l", address or f"{net.host}:0", *options)
     wait_until(lambda: all(listed - before for listed in map(set, net.lists())))
     return reader
 
@@ -98,3 +98,11 @@ def test_readers_beside_their_running_daemon_are_only_skipped(net):
         done = a.run("query", "ping", *BOTH, "--json", *batch)
         assert verdicts(done) == (0, ["a ok", "b ok", "b skipped", "b skipped"])
         assert b"absent" not in done.stderr
+
+
+def test_a_daemon_that_is_not_selected_is_not_dialed(net):
+    net.start_seeds(1)
+    a, b = gather(net, machine(net, "a"), machine(net, "b", log__level="debug"))
+    add_reader(net, b, options=["--set", "peer.tags=role=log"])
+    assert ping(a, "--tag", "role=log") == (1, ["b skipped"])
+    assert " Look " not in b.process.synced_log()
