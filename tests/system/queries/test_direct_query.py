@@ -93,6 +93,24 @@ def test_the_wait_begins_after_a_slow_census(net):
     wait_until(is_answered, 20)
 
 
+def test_a_slow_dial_outlasts_the_census_that_confirms_its_address(net):
+    """A server's dial of a distant shop takes longer than its head start."""
+    def ports():
+        """Returns the local ports of the asker's connections to the office."""
+        rows = map(str.split, procfs.read(asker.pid, "net/tcp").splitlines()[1:])
+        own = {*procfs.descriptors(asker.pid).values()}
+        return [int(row[1][-4:], 16) for row in rows
+                if int(row[2][-4:], 16) == office.port and f"socket:[{row[9]}]" in own]
+    _, office, till = office_and_till(net, queries__from="sh -c 'echo $SEEDPEER_QUERY_FROM'",
+                                      overlay__dial_timeout="10m", liveness__timeout="10m")
+    freeze(office.process.pid)
+    asker = till.pipeline("query", "from", *OFFICE, "--wait=100")
+    port, = wait_until(ports)
+    time.sleep(1)
+    office.process.send_signal(signal.SIGCONT)
+    assert asker.wait() == 0 and asker.out().endswith(f":{port}\n".encode())
+
+
 def test_a_terminal_shows_that_the_command_waits(net):
     def shows_progress():
         with contextlib.suppress(BlockingIOError):
