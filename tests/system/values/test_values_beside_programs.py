@@ -3,6 +3,7 @@
 import json
 import time
 
+import client
 import pytest
 from machine_helpers import machine
 from net import wait_until
@@ -26,6 +27,12 @@ def busy_member(net, seed, name, is_daemon):
     fake.answer = answer
     wait_until(lambda: fake.register(seed.address, about=name, machine=is_daemon)["reachable"])
     return fake
+
+
+def leave(member, seed):
+    member.stop()
+    client.request(seed.address, "Death", reason="left", lease=member.leases[seed.address],
+                   **member.who)
 
 
 def doctor(host):
@@ -70,7 +77,7 @@ def test_a_machine_is_called_absent_only_while_it_is_not_running(net):
     assert status == 10 and "incomplete table" in findings
     assert not any(word in findings + reason(host) for word in ("absent", "forget"))
 
-    web.stop()
+    leave(web, seed)
     wait_until(lambda: "web is absent" in reason(host))
     assert "--to forget web" in reason(host)
 
@@ -86,7 +93,7 @@ def test_an_absence_is_known_among_more_members_than_a_sample_holds(net):
     host = machine(net, "shop", ValueHost, overlay__dials=1, overlay__sample=1).up()
     value_link(host, values=False)
     wait_until(lambda: "web is a live member" in reason(host))
-    web.stop()
+    leave(web, seed)
     wait_until(lambda: "web is absent" in reason(host))
 
 

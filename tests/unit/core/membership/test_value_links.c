@@ -329,8 +329,20 @@ TEST(a_linked_machine_is_live_even_if_no_seed_lists_it)
 {
 	struct fixture *f = beside_programs(number_addr(SELF), true);
 
+	f->node->n.links[0].values = true;
 	remember(f, f->node->n.links[0].info.id);
 	check_reason(f, "web is a live member", false);
+	fixture_free(f);
+}
+
+TEST(a_program_at_the_address_of_a_machine_leaves_it_absent)
+{
+	struct fixture *f = beside_programs(number_addr(SELF), true);
+	struct identity program = f->node->n.links[0].info.id;
+
+	remember(f, program);
+	renew(f, &program.addr, 1);
+	check_reason(f, "web is absent", true);
 	fixture_free(f);
 }
 
@@ -440,5 +452,32 @@ TEST(a_waiting_read_refreshes_only_old_lists)
 	assert_false(tick_heard_until(f, EF_SEED, 5000));
 	step_kind(f, EV_READ);
 	assert_int_equal(renew(f, NULL, 0), 0);
+	fixture_free(f);
+}
+
+/* Reads once a second for that long, and returns the number of renewals. */
+static unsigned poll_reads(struct fixture *f, int64_t ms)
+{
+	unsigned renewals = 0;
+
+	for (int64_t end_ms = f->now + ms; f->now < end_ms;) {
+		step_kind(f, EV_READ);
+		if (!tick_heard_until(f, EF_SEED, 1000))
+			continue;
+		list_some(f, 1, 1, false);
+		renewals++;
+	}
+	return renewals;
+}
+
+TEST(steady_reads_renew_less_often_until_they_pause)
+{
+	struct fixture *f = beside_programs(relayed_addr(SELF), false);
+
+	renew(f, NULL, 0);
+	assert_in_range(poll_reads(f, 160000), 10, 13);
+	renew(f, NULL, 0);
+	renew(f, NULL, 0);
+	assert_in_range(poll_reads(f, 10000), 2, 3);
 	fixture_free(f);
 }
