@@ -40,7 +40,11 @@ void expected_note_list(struct expected *e, const struct step *s, unsigned seed,
 
 	if (s->x == NULL)
 		return;
-	e->partial_ms[seed] = is_partial ? s->now : 0;
+	/* The answer to a terse renewal names no peer, and proves nothing. */
+	if (is_partial)
+		e->partial_ms[seed] = s->now;
+	else if (peers->n > 0 || list->count <= 1)
+		e->partial_ms[seed] = 0;
 	for (size_t i = 0; i < e->machines.n; i++)
 		if (addr_is_among(&e->machines.v[i].id.addr, peers->v,
 				  peers->n))

@@ -406,6 +406,18 @@ TEST(a_silent_seed_proves_no_absence)
 	fixture_free(f);
 }
 
+TEST(a_renewal_that_asks_for_no_peers_proves_no_absence)
+{
+	struct fixture *f = renewing_daemon(false);
+
+	list_some(f, 1, 2, false);
+	assert_true(tick_heard_until(f, EF_SEED, 2 * PERIOD_MS));
+	f->node->m.registration.round.terse = true;
+	list_some(f, 0, 2, false);
+	check_reason(f, "no link has brought those of web", false);
+	fixture_free(f);
+}
+
 TEST(a_recovering_seed_proves_no_absence)
 {
 	struct fixture *f = renewing_daemon(true);
