@@ -7,7 +7,7 @@
 TEST(only_the_first_moving_backlog_has_no_rival)
 {
 	static struct post_queue q[3];
-	struct post_queues all = { .first = q };
+	static struct post_queues all = { .first = q };
 
 	for (size_t i = 0; i < COUNT_OF(q); i++) {
 		q[i].all = &all;
