@@ -11,6 +11,7 @@ import struct
 import termios
 import time
 from pathlib import Path
+from subprocess import PIPE
 
 import procfs
 import pytest
@@ -167,3 +168,11 @@ def test_a_clock_that_is_set_back_does_not_age_a_line(net, shop):
     began = now_ms()
     assert net.run(*behind, *shop.prefix, PEER, *POST, input=b"line\n").returncode == 0
     assert finish(shop)["line"] >= began - 2
+
+
+def test_the_watch_leaves_the_last_descriptors_to_the_call(shop):
+    pipe = shop.start(["prlimit", "--nofile=6", PEER, *POST], "post", stdin=PIPE)
+    pipe.say("first\n")
+    shop.wait_status(posts_waiting=1)
+    pipe.popen.stdin.close()
+    assert pipe.wait() == 0

@@ -11,6 +11,7 @@
 
 #define REST_MS 1   /* a fast writer must not wake the thread for each line */
 #define LOOK_MS 250 /* some kernels report only a write into an empty pipe */
+#define SPARE_FDS 8 /* left for the calls to the daemon; not tuned */
 
 void post_watch_look(struct post_arrivals *a, size_t just_read)
 {
@@ -54,6 +55,7 @@ void post_watch_start(struct post_watch *w, struct post_arrivals *a)
 	w->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	w->stop_fd = eventfd(0, EFD_CLOEXEC);
 	w->is_running =
+		w->stop_fd + SPARE_FDS < getdtablesize() &&
 		add_source(w, STDIN_FILENO) && add_source(w, w->stop_fd) &&
 		thread_start(&w->thread, run_watch, w, "arrivals") == ERR_OK;
 	if (!w->is_running)
