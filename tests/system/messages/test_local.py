@@ -12,6 +12,7 @@ from subprocess import PIPE
 
 import client
 import pytest
+from deadlines import run_briefly
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
 from net import PEER, SLOW, wait_until
 from timers import SlowClock
@@ -71,7 +72,8 @@ def test_pipelines_speak_as_the_daemon_and_do_not_hear_themselves(net):
 def test_a_daemon_without_neighbors_is_a_network(net):
     net.start_seeds(1)
     net.peer(wait=True)
-    send(net, "--wait", "0.1", "alone")
+    run_briefly(lambda *wait: net.run(PEER, "--send", *wait, "alone"),
+                lambda done: (done.returncode, done.stderr) == (0, b""))
     assert net.run(PEER, "--receive", "--count", "1").stdout == b"alone\n"
 
 

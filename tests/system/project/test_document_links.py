@@ -1,4 +1,5 @@
 """Links in the documents resolve. The pages for users have one set of names and no releases."""
+import functools
 import re
 from pathlib import Path
 
@@ -25,6 +26,7 @@ def code_lines(page):
     return lines
 
 
+@functools.cache
 def sections(page):
     """Maps the anchors that GitHub derives from the headings to their text, with subsections."""
     text, found = prose(page).lower(), {}
