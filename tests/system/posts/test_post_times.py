@@ -161,6 +161,7 @@ def test_the_clocks_of_post_may_differ_from_those_of_the_daemon(net, shop):
     assert printed - 2 <= times["third"] <= now_ms()
 
 
+@pytest.mark.root
 def test_a_clock_that_is_set_back_does_not_age_a_line(net, shop):
     behind = "unshare", "--time", "--boottime=-1", "--monotonic=-1"
     if net.run(*behind, "true").returncode != 0:

@@ -78,6 +78,7 @@ def has_dialed(pid):
 
 
 @pytest.mark.slow
+@pytest.mark.root  # to read the descriptors of the command
 def test_the_wait_begins_after_a_slow_census(net):
     def is_answered():
         """The census and the handler each take 2 s. A pause of this machine may fail a try."""
@@ -93,6 +94,7 @@ def test_the_wait_begins_after_a_slow_census(net):
     wait_until(is_answered, 20)
 
 
+@pytest.mark.root  # to read the descriptors of the command
 def test_a_slow_dial_outlasts_the_census_that_confirms_its_address(net):
     """A server's dial of a distant shop takes longer than its head start."""
     def ports():
