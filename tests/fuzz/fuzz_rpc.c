@@ -1,6 +1,6 @@
 /* The parsers behind the calls of programs. Each gets the same input: a call, a
  * sender's log, an HTTP message, its chunks, and the daemon's answer. */
-#include "core/post_times.h"
+#include "core/posts/post_times.h"
 #include "engine/gateway/rpc_request.h"
 #include "engine/gateway/sender_log.h"
 #include "library/results.h"

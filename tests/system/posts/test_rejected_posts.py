@@ -1,4 +1,4 @@
-"""[hooks] post_retry_for, and receipts. unit/core/test_post_search.c has the decisions."""
+"""[hooks] post_retry_for, and receipts. unit/core/posts/test_post_search.c has the decisions."""
 
 import errno
 import re

@@ -1,5 +1,5 @@
 """More queries than a program can take at once. The decisions have table tests in
-tests/unit/core/test_query_wait.c and test_query_order.c."""
+tests/unit/core/query/test_query_wait.c and test_query_order.c."""
 
 import contextlib
 import select

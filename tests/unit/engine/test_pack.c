@@ -1,5 +1,5 @@
 /* The formats of zstd that a compressed part may have. */
-#include "engine/content/pack.h"
+#include "engine/files/pack.h"
 
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* Which of a daemon's queues must yield to another. */
 #include "engine/posts/sender.h"
 
-#include "core/post_window.h"
+#include "core/posts/post_window.h"
 #include "test.h"
 
 TEST(only_the_first_moving_backlog_has_no_rival)

@@ -6,7 +6,7 @@
 #ifndef PEER_POST_WATCH_H
 #define PEER_POST_WATCH_H
 
-#include "core/post_times.h"
+#include "core/posts/post_times.h"
 #include "io/os/thread.h"
 
 struct post_watch {

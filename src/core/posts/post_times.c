@@ -1,0 +1,178 @@
+#include "core/posts/post_times.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+/* A program may print one list in several writes, so a shorter pause begins no
+ * new arrival. Sensors of up to 300 Hz still get a time for each reading. */
+#define PAUSE_MS 3
+#define ARRIVAL_MAX_MS 25 /* limits the error for faster sensors; not tuned */
+#define TIME_MAX_MS (INT64_MAX / 4) /* sums of such times cannot overflow */
+#define GROUP_MAX UINT16_MAX        /* more lines than any call has */
+
+/* --- arrivals --- */
+
+static struct post_arrival *oldest_finished(const struct post_arrivals *a)
+{
+	struct post_arrival *list = (void *)a->list.data;
+
+	return a->first < a->list.len / sizeof *list ? &list[a->first] : NULL;
+}
+
+/* Without memory, the latest arrival goes on, and new bytes share its time. */
+static void begin_arrival(struct post_arrivals *a, int64_t now_ms)
+{
+	size_t read_bytes = a->first * sizeof a->latest;
+
+	if (read_bytes > a->list.len / 2) {
+		buf_drop(&a->list, read_bytes);
+		a->first = 0;
+	}
+	if (a->latest.bytes > 0)
+		buf_add(&a->list, &a->latest, sizeof a->latest);
+	if (!a->list.failed)
+		a->latest = (struct post_arrival){ 0, now_ms };
+	a->list.failed = false;
+}
+
+void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms)
+{
+	/* If bytes are missing, another reader of the FIFO has taken them. */
+	while (a->unread > unread)
+		(void)post_arrivals_take(a, a->unread - unread);
+	if (a->unread == unread)
+		return;
+	if (now_ms - a->grown_ms >= PAUSE_MS ||
+	    now_ms - a->latest.ms >= ARRIVAL_MAX_MS)
+		begin_arrival(a, now_ms);
+	a->latest.bytes += unread - a->unread;
+	a->grown_ms = now_ms;
+	a->unread = unread;
+}
+
+struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes)
+{
+	struct post_arrival *finished = oldest_finished(a);
+	struct post_arrival *oldest = finished != NULL ? finished : &a->latest;
+
+	bytes = MIN(bytes, oldest->bytes);
+	oldest->bytes -= bytes;
+	a->unread -= bytes;
+	a->is_cut = oldest->bytes > 0;
+	if (finished != NULL && !a->is_cut)
+		a->first++;
+	return (struct post_arrival){ bytes, oldest->ms };
+}
+
+size_t post_arrivals_rest(const struct post_arrivals *a)
+{
+	const struct post_arrival *finished = oldest_finished(a);
+
+	if (!a->is_cut)
+		return 0;
+	return finished != NULL ? finished->bytes : a->latest.bytes;
+}
+
+int64_t post_arrivals_call_ms(const struct post_arrivals *a, int64_t due_ms)
+{
+	int64_t paused_ms = MAX(a->grown_ms + PAUSE_MS, due_ms);
+
+	return MIN(paused_ms, due_ms + ARRIVAL_MAX_MS);
+}
+
+/* --- the parameter: SENT,COUNT:MS,COUNT:MS... --- */
+
+static void write_last_group(const struct post_times *t, struct buf *out)
+{
+	buf_fmt(out, ",%zu:%lld", t->count, (long long)t->ms);
+}
+
+void post_times_add(struct post_times *t, int64_t arrived_ms)
+{
+	if (t->count > 0 && arrived_ms != t->ms) {
+		write_last_group(t, &t->text);
+		t->count = 0;
+	}
+	t->ms = arrived_ms;
+	t->count++;
+}
+
+void post_times_write(const struct post_times *t, int64_t now_ms,
+		      struct buf *out)
+{
+	buf_u64(out, (uint64_t)now_ms);
+	buf_add(out, t->text.data, t->text.len);
+	out->failed |= t->text.failed;
+	write_last_group(t, out);
+}
+
+static bool take_number(const char **text, uint64_t max, uint64_t *out)
+{
+	const char *digits = *text;
+	size_t n = strspn(digits, "0123456789");
+
+	*text += n;
+	return decimal_read(digits, n, max, out);
+}
+
+static bool take_char(const char **text, char c)
+{
+	if (**text != c)
+		return false;
+	(*text)++;
+	return true;
+}
+
+static bool take_group(const char **text, uint64_t *count, uint64_t *ms)
+{
+	return take_char(text, ',') && take_number(text, GROUP_MAX, count) &&
+	       *count > 0 && take_char(text, ':') &&
+	       take_number(text, TIME_MAX_MS, ms);
+}
+
+size_t post_times_count(const char *times)
+{
+	uint64_t count, ms;
+	size_t lines = 0;
+
+	if (!take_number(&times, TIME_MAX_MS, &ms))
+		return 0;
+	while (*times != '\0') {
+		if (!take_group(&times, &count, &ms) || lines > GROUP_MAX)
+			return 0;
+		lines += (size_t)count;
+	}
+	return lines;
+}
+
+/* --- dates --- */
+
+/* A call that seems to come from the future was sent in a time namespace whose
+ * clock is ahead. Its own time of sending then stands for now. */
+void post_dating_begin(struct post_dating *d, const char *times)
+{
+	uint64_t sent_ms;
+
+	d->groups = times != NULL ? times : "";
+	if (take_number(&d->groups, TIME_MAX_MS, &sent_ms))
+		d->now_ms = MAX(d->now_ms, (int64_t)sent_ms);
+}
+
+int64_t post_dating_next(struct post_dating *d)
+{
+	uint64_t count, arrived_ms;
+	int64_t wall_ms;
+
+	if (d->left > 0) {
+		d->left--;
+		return d->last_wall_ms;
+	}
+	if (!take_group(&d->groups, &count, &arrived_ms))
+		return d->now_wall_ms;
+	wall_ms = d->now_wall_ms - (d->now_ms - (int64_t)arrived_ms);
+	if (wall_ms <= d->last_wall_ms)
+		wall_ms = MIN(d->last_wall_ms, d->now_wall_ms) + 1;
+	d->left = count - 1;
+	d->last_wall_ms = MIN(wall_ms, d->now_wall_ms);
+	return d->last_wall_ms;
+}
