@@ -233,7 +233,7 @@ static void check_client_frame(struct connection *c, const struct message *m)
 static bool attach(struct attach *a)
 {
 	struct buf why = { 0 };
-	enum offer offer;
+	enum daemon_offer offer;
 
 	world.check = check_client_frame;
 	world.idle = play;

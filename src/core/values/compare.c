@@ -181,7 +181,7 @@ static bool is_answering(const struct step *s, uint8_t slot)
  * The next list includes what has arrived by then. */
 uint8_t compare_schedule(struct step *s)
 {
-	struct exchange *x = s->x;
+	struct value_exchange *x = s->x;
 	uint8_t last = x->turn, next = LINK_NONE;
 	const struct value_link *l = &x->links[last];
 	bool busy = is_behind(s, last) && l->list.begun;

@@ -71,7 +71,7 @@ const struct member_record *expected_missing(const struct expected *e,
 	return NULL;
 }
 
-enum presence expected_presence(const struct expected *e, const struct step *s,
+enum machine_presence expected_presence(const struct expected *e, const struct step *s,
 				const struct member_record *m, int64_t since_ms)
 {
 	int64_t listed_ms = e->listed_ms[m - e->machines.v];

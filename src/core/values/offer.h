@@ -6,12 +6,12 @@
 #include "core/values/value_link.h"
 
 /* Marks the new records that belong to a large write as bulk. */
-void offer_classify(struct exchange *x);
+void offer_classify(struct value_exchange *x);
 /* Sends the link its next offer, or the next part of what it fetches. */
 void offer_serve(struct step *s, uint8_t slot);
 void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m);
 /* Has the link sent all held records, without an offer. */
-void offer_push(struct exchange *x, uint8_t slot);
+void offer_push(struct value_exchange *x, uint8_t slot);
 
 static inline uint64_t writer_bits(const struct value *v)
 {

@@ -18,7 +18,7 @@ static bool take(void *store, const char *text, uint64_t serial)
 /* Returns the exit status, and says the reason for a failure. */
 static int conclude(const struct keystore *k, const struct fetcher *f)
 {
-	enum key_state state =
+	enum network_key_state state =
 		key_state_of(f->accepted, f->refused, f->answered,
 			     k->notice.excluded.count > 0);
 

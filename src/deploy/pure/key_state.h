@@ -4,13 +4,13 @@
 
 #include "base/err.h"
 
-enum key_state { KEY_CURRENT, KEY_REFUSED, KEY_UNCONFIRMED };
+enum network_key_state { KEY_CURRENT, KEY_REFUSED, KEY_UNCONFIRMED };
 
 /* Returns the state after so many seeds have accepted and refused the key. The
  * majority decides, because an excluded seed keeps the old key. A tie passes
  * only after an exclusion: otherwise the seed that agrees may be the outdated
  * one. `answered`: a seed has told whether it has a notice. */
-static inline enum key_state key_state_of(size_t accepted, size_t refused,
+static inline enum network_key_state key_state_of(size_t accepted, size_t refused,
 					  bool answered, bool has_excluded)
 {
 	if (refused > accepted ||

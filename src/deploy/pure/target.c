@@ -35,7 +35,7 @@ static const char *const keys[KEYS] = {
 	"keep",    "outside_links", "stay_connected"
 };
 
-const char *step_name(enum step step)
+const char *step_name(enum target_step step)
 {
 	return keys[step];
 }

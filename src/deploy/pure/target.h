@@ -11,7 +11,7 @@
 #define TARGET_NAME_MAX 63
 #define DURATION_MAX_MS 86400000
 
-enum step { STEP_PREPARE, STEP_CHECK, STEP_RELOAD, STEP_HEALTH, STEPS };
+enum target_step { STEP_PREPARE, STEP_CHECK, STEP_RELOAD, STEP_HEALTH, STEPS };
 
 struct target {
 	char path[ENTRY_PATH_MAX];
@@ -47,7 +47,7 @@ unsigned target_set_ids(const struct target *t);
 /* Returns whether a file of this mode has such a bit that the target does not
  * ask for. `whole`: it is all of the content, so the key `mode` applies. */
 bool target_drops_set_ids(const struct target *t, unsigned mode, bool whole);
-const char *step_name(enum step step);
+const char *step_name(enum target_step step);
 /* Returns whether a machine with these tags has all that are wanted. */
 bool tags_match(const char *wanted, const char *tags);
 /* Reads seconds, or a duration with a unit, from 1 ms to a day. */

@@ -192,7 +192,7 @@ bool keystore_is_claimed(struct keystore *k)
 }
 
 bool keystore_verify(const struct keystore *k, const char *text,
-		     struct notice *out)
+		     struct key_notice *out)
 {
 	struct signed_text s = { text, notice_signature(text), NOTICE_NAMESPACE,
 				 NOTICE_IDENTITY, "everything" };
@@ -222,7 +222,7 @@ static struct rights rights_for_seed(const struct keystore *k)
 
 /* The notice is on the disk before the seed can see it. Otherwise a power loss
  * could erase the only copy after some machines have taken its key. */
-bool keystore_save(const struct keystore *k, const struct notice *n)
+bool keystore_save(const struct keystore *k, const struct key_notice *n)
 {
 	return durable_write(BESIDE(k, NEXT_FILE),
 			     &(struct buf){ n->text, .len = strlen(n->text) },
@@ -250,7 +250,7 @@ static bool write_key(const struct keystore *k, const struct keyring *keys,
 
 /* Replaces a revoked key. The key file comes last, so that the work is repeated
  * after a crash. */
-static bool install(struct keystore *k, const struct notice *n)
+static bool install(struct keystore *k, const struct key_notice *n)
 {
 	struct keyring keys = { .n = 1 };
 	struct path join = trust_beside(k->path, "join");
@@ -286,7 +286,7 @@ bool keystore_install(struct keystore *k)
  */
 bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
 {
-	struct notice n = { 0 };
+	struct key_notice n = { 0 };
 	bool ok = keystore_lock(k);
 
 	if (ok) {

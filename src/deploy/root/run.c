@@ -146,7 +146,7 @@ struct step_failure *run_failure(void)
 	return &failure;
 }
 
-static bool run_within(const struct target *t, enum step step, int64_t ms)
+static bool run_within(const struct target *t, enum target_step step, int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
 	int64_t deadline_ms = clock_ms() + ms;
@@ -165,7 +165,7 @@ static bool run_within(const struct target *t, enum step step, int64_t ms)
 	return FAIL("%s: %s", step_name(step), error_text());
 }
 
-bool run_step(const struct target *t, enum step step)
+bool run_step(const struct target *t, enum target_step step)
 {
 	bool ok = t == NULL || run_within(t, step, t->timeout_ms);
 

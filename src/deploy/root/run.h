@@ -7,7 +7,7 @@
 #define SYSTEM_CONFIG "/etc/seedpeer/config.ini"
 
 struct step_failure {
-	enum step step;
+	enum target_step step;
 	struct buf output; /* its last 16 KiB */
 };
 
@@ -32,7 +32,7 @@ void run_await_shutdown(void);
  * next start treats that as interrupted. Otherwise it keeps the error. */
 void run_exit_at_shutdown(void);
 /* Runs a step once. It succeeds if the target is NULL or lacks the step. */
-bool run_step(const struct target *t, enum step step);
+bool run_step(const struct target *t, enum target_step step);
 /* Repeats `health` until it passes, or its timeout has expired. */
 bool run_health(const struct target *t);
 /* Returns the last step, and its output if it has failed a release. The caller

@@ -17,7 +17,7 @@ enum role {
 };
 
 /* The suitability of a local daemon, from worst to best. */
-enum offer {
+enum daemon_offer {
 	OFFER_NONE,    /* none answers */
 	OFFER_UNFIT,   /* no permission, another network, or less security */
 	OFFER_PARTIAL, /* it would ignore a setting of the program */
@@ -27,7 +27,7 @@ enum offer {
 struct situation {
 	bool pinned; /* its options ask for a member */
 	bool can_join;
-	enum offer offer;
+	enum daemon_offer offer;
 	bool handed_over; /* the daemon holds all that this member holds */
 	bool grace_over;  /* the daemon has had time to restart */
 	bool wait_over;

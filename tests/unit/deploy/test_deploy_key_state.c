@@ -7,7 +7,7 @@ TEST(what_refresh_makes_of_the_answers)
 	static const struct {
 		size_t accepted, refused;
 		bool answered, has_excluded;
-		enum key_state state;
+		enum network_key_state state;
 	} rows[] = {
 		{ 1, 0, true, false, KEY_CURRENT },
 		{ 2, 1, true, false, KEY_CURRENT },

@@ -37,7 +37,7 @@ static const struct row {
 	{ "CWX", "NU", "nn..yn", ROLE_CUT_OFF },
 };
 
-static bool matches(const struct row *r, enum role now, enum offer offer,
+static bool matches(const struct row *r, enum role now, enum daemon_offer offer,
 		    unsigned flags)
 {
 	for (unsigned i = 0; i < FLAGS; i++)
@@ -47,7 +47,7 @@ static bool matches(const struct row *r, enum role now, enum offer offer,
 	       strchr(r->offers, offers[offer]) != NULL;
 }
 
-static void check(enum role now, enum offer offer, unsigned flags)
+static void check(enum role now, enum daemon_offer offer, unsigned flags)
 {
 	struct situation s = { .offer = offer,
 			       .pinned = flags >> PINNED & 1,
@@ -74,7 +74,7 @@ static void check(enum role now, enum offer offer, unsigned flags)
 TEST(next_role_matches_the_table_in_every_situation)
 {
 	for (enum role now = ROLE_STARTING; now < ROLE_REFUSED; now++)
-		for (enum offer offer = OFFER_NONE; offer <= OFFER_FULL;
+		for (enum daemon_offer offer = OFFER_NONE; offer <= OFFER_FULL;
 		     offer++)
 			for (unsigned flags = 0; flags < 1u << FLAGS; flags++)
 				check(now, offer, flags);

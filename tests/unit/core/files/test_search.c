@@ -9,7 +9,7 @@ static int64_t budget_ms;
 static enum search_step next(struct search *s, struct search_facts f)
 {
 	return search_next(s, &f, &budget_ms, &(struct rng){ 1 },
-			   &(struct candidate){ 0 });
+			   &(struct file_source){ 0 });
 }
 
 /* Runs a fruitless round. Returns whether it went beyond the neighbors. */
@@ -155,11 +155,11 @@ static struct addr relayed(void)
 
 TEST(the_cost_of_a_source)
 {
-	const struct candidate shop = { .address = relayed() },
+	const struct file_source shop = { .address = relayed() },
 			       writer = { relayed(), .writer = true };
 	const struct {
 		enum source_cost cost;
-		struct candidate source;
+		struct file_source source;
 		struct search s;
 		struct search_facts f;
 	} rows[] = {
@@ -246,7 +246,7 @@ static int offers(int64_t whole_ms)
 				      .held = (uint64_t)ms };
 
 		(void)search_note(&s, COST_DIRECT, &m, 0, ms);
-		search_add(&s, (struct candidate){ relayed(), .writer = true });
+		search_add(&s, (struct file_source){ relayed(), .writer = true });
 		n += next(&s, (struct search_facts){ .now_ms = ms }) ==
 		     SEARCH_DIAL;
 		assert_int_equal(s.offered, n > 0);
