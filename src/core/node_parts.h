@@ -11,7 +11,7 @@ struct node {
 	struct neighbors n;
 	struct membership m;
 	struct gossip g;
-	struct value_exchange *x; /* or NULL */
+	struct value_exchange *x;  /* or NULL */
 	struct expected *expected; /* if there is x */
 };
 

@@ -5,7 +5,7 @@
 
 #define READ_BYTES 65536
 #define INVENTORY_MS 3000 /* a neighbor with an empty store sends none */
-#define HISTORY_ROUNDS 5 /* of requests; longer than a dead link stays up */
+#define HISTORY_ROUNDS 5  /* of requests; longer than a dead link stays up */
 #define REQUEST_WAIT_MAX_MS 60000 /* beyond it, the clocks must differ */
 
 int64_t stream_start_ms(int64_t now_ms, int64_t age_ms, int64_t measured_ms)

@@ -58,17 +58,17 @@ struct outlook {
 	uint64_t revision; /* a cursor with a lower one has gaps to read */
 	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
 	uint64_t asked; /* acknowledgement was requested up to this seq */
-	bool linked;               /* to a neighbor */
-	bool kept;                 /* to one that keeps messages */
-	bool single;               /* see EV_SINGLE */
-	bool outage;               /* taken messages stay queued (R23) */
-	bool dialing;              /* a dial is pending */
+	bool linked;    /* to a neighbor */
+	bool kept;      /* to one that keeps messages */
+	bool single;    /* see EV_SINGLE */
+	bool outage;    /* taken messages stay queued (R23) */
+	bool dialing;   /* a dial is pending */
 	/* With a journal these include earlier runs; without, the size is 0. */
 	uint64_t unacked, unacked_bytes;
 	bool near_daemon; /* a neighbor is one, or forwards to one */
-	bool told;     /* one neighbor has announced its whole store, */
-	bool informed; /* all have, */
-	bool current;  /* and all of that has arrived */
+	bool told;        /* one neighbor has announced its whole store, */
+	bool informed;    /* all have, */
+	bool current;     /* and all of that has arrived */
 };
 
 enum fate {

@@ -79,22 +79,25 @@ static int call(seedpeer *p, enum value_action action, int fd,
 int seedpeer_put_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 		    void *ctx)
 {
-	return call(p, VALUE_PUT, fd,
-		    (struct file_call){ .key = key, .progress = f, .ctx = ctx });
+	return call(
+		p, VALUE_PUT, fd,
+		(struct file_call){ .key = key, .progress = f, .ctx = ctx });
 }
 
 int seedpeer_get_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 		    void *ctx)
 {
-	return call(p, VALUE_GET, fd,
-		    (struct file_call){ .key = key, .progress = f, .ctx = ctx });
+	return call(
+		p, VALUE_GET, fd,
+		(struct file_call){ .key = key, .progress = f, .ctx = ctx });
 }
 
 int seedpeer_fetch(seedpeer *p, const char *key, seedpeer_progress *f,
 		   void *ctx)
 {
-	return call(p, VALUE_FETCH, -1,
-		    (struct file_call){ .key = key, .progress = f, .ctx = ctx });
+	return call(
+		p, VALUE_FETCH, -1,
+		(struct file_call){ .key = key, .progress = f, .ctx = ctx });
 }
 
 const char *seedpeer_file_name(const char *key, char buffer[256])

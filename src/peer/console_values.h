@@ -20,7 +20,8 @@ int console_moved_files(void *ctx, const struct prompt_request *q,
 /* Likewise for the path of DROPPED_FILE. */
 int console_dropped_writes(void *ctx, const struct prompt_request *q,
 			   struct buf *b);
-/* Likewise for the largest shares of the kind of data that the request names. */
+/* Likewise for the largest shares of the kind of data that the request names.
+ */
 int console_largest(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_owner(void *ctx, const struct prompt_request *q, struct buf *b);
 /* The same for `doctor`: without a file of secrets, it prints nothing. */

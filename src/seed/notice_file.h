@@ -1,5 +1,5 @@
-/* The notice that a seed serves to callers with a pass. Only its head is kept in
- * memory, and each hello checks whether the file has changed. Any thread. */
+/* The notice that a seed serves to callers with a pass. Only its head is kept
+ * in memory, and each hello checks whether the file has changed. Any thread. */
 #ifndef SEED_NOTICE_FILE_H
 #define SEED_NOTICE_FILE_H
 

@@ -19,7 +19,7 @@ struct recovery {
 	struct seed *seed;
 	struct pool *pool;
 	struct saver_options saved; /* its files may be NULL */
-	struct saver *saver;    /* or NULL */
+	struct saver *saver;        /* or NULL */
 	int64_t started_ms;
 	bool restored;               /* the file held a whole list */
 	struct registry *candidates; /* (r) not verified yet */

@@ -45,8 +45,8 @@ struct batch *batch_hold(struct batch *b)
 
 void batch_release(struct batch *b)
 {
-	if (b != NULL && atomic_fetch_sub_explicit(&b->refs, 1,
-						   memory_order_acq_rel) == 1)
+	if (b != NULL &&
+	    atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) == 1)
 		free(b);
 }
 

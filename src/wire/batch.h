@@ -24,16 +24,16 @@ struct batch_item {
 
 struct batch {
 	atomic_uint refs;
-	uint32_t n;          /* frames, at least 1 */
-	uint8_t flags, hops; /* as all the headers have them */
+	uint32_t n;                  /* frames, at least 1 */
+	uint8_t flags, hops;         /* as all the headers have them */
 	char key[SIGN_KEY_TEXT + 1]; /* their verified signer, or "" */
 	bool signs_topics;           /* they also have signature2 */
 	bool expires;                /* some of the Messages may have a TTL */
 	bool awaited;                /* its publisher may ask for receipts */
 	struct identity run;         /* of Messages; unused for other types */
-	uint64_t first;      /* seq of the first Message */
-	uint8_t *bytes;            /* the frames */
-	struct batch_item items[]; /* n, and one that marks the end */
+	uint64_t first;              /* seq of the first Message */
+	uint8_t *bytes;              /* the frames */
+	struct batch_item items[];   /* n, and one that marks the end */
 };
 
 /* Messages first .. last of a batch, or its only frame. */

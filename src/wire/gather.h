@@ -8,8 +8,8 @@
 #define GATHER_MAX 704 /* Messages per batch: a full read of 256-byte lines */
 
 struct gather {
-	const uint8_t *start; /* the frames, where they were received */
-	uint32_t n;           /* 0: nothing is gathered */
+	const uint8_t *start;   /* the frames, where they were received */
+	uint32_t n;             /* 0: nothing is gathered */
 	struct frame_head head; /* the first frame's, as received */
 	struct identity run;
 	uint64_t first;

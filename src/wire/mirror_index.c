@@ -157,9 +157,9 @@ const char *mirror_check(struct mirror_index x, const char **name)
 			return "it has more than 100 levels of folders";
 		in->last = e.name;
 		if (e.type == MIRROR_FOLDER)
-			levels[depth++] = (struct level){
-				"", in->path + strlen(e.name) + 1
-			};
+			levels[depth++] =
+				(struct level){ "",
+						in->path + strlen(e.name) + 1 };
 	}
 	*name = "";
 	return depth > 0 || x.entries.n + x.parts.n > 0

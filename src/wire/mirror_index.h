@@ -6,7 +6,9 @@
 
 #include "wire/file_ref.h"
 
-#define MIRROR_PARTS "/@part/" /* follows the folder's key in those of parts */
+#define MIRROR_PARTS                                            \
+	"/@part/" /* follows the folder's key in those of parts \
+		   */
 #define MIRROR_HINT_MAX 24
 #define MIRROR_HASH_HEX 16
 

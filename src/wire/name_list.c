@@ -122,7 +122,8 @@ static const char *add_line(struct name_list *l, struct plain_text line)
 		return "expected only NAME KEY";
 	if (is_same_word("seedpeer-reserved-names", name.at, name.n) &&
 	    decimal_read(key.at, key.n, UINT32_MAX, &version))
-		return version == 1 ? NULL : "this release reads only version 1";
+		return version == 1 ? NULL
+				    : "this release reads only version 1";
 	if (!is_name(name) || !is_key(key))
 		return "expected NAME KEY, as 'to identity' prints it";
 	buf_add(&l->entries, &e, sizeof e);

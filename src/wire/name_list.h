@@ -17,8 +17,8 @@ struct name_list {
 	struct buf entries;
 	size_t count;
 	uint32_t latest[NAME_LIST_BUCKETS]; /* entries, counted from 1 */
-	const char *fault; /* or NULL */
-	unsigned line;     /* of the fault; 0: the whole text */
+	const char *fault;                  /* or NULL */
+	unsigned line; /* of the fault; 0: the whole text */
 };
 
 /* The result points into the text. */

@@ -6,13 +6,14 @@
 
 #include "base/keyring.h"
 
-#define NOTICE_FILE "notice" /* beside the configuration */
+#define NOTICE_FILE "notice"      /* beside the configuration */
 #define NOTICE_LOCK "notice.lock" /* likewise, where an agent runs */
 #define NOTICE_HEADER "seedpeer-notice 1\nserial "
 #define NOTICE_MAX (8 << 20)
 #define NOTICE_PASSES_MAX 4096
-/* Both sides allow the content this long without progress. It cannot be resumed,
- * and on a full slow uplink a segment that is lost three times takes 40 s. */
+/* Both sides allow the content this long without progress. It cannot be
+ * resumed, and on a full slow uplink a segment that is lost three times takes
+ * 40 s. */
 #define NOTICE_GAP_MS 60000
 
 struct notice_head {

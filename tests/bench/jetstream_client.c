@@ -9,8 +9,9 @@
  */
 #include "floor.h"
 
-#define WINDOW 4000 /* unacknowledged messages; one read of stdin may follow \
-		     */
+#define WINDOW                                                        \
+	4000 /* unacknowledged messages; one read of stdin may follow \
+	      */
 #define ACK_SUBJECT "a"
 #define CONTROL_MAX 512
 

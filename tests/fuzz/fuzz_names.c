@@ -28,7 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	assert_int_equal(name_list_claim(&longer, "office", ""), NAME_UNPROVEN);
 	if (l.fault == NULL && text.len <= NAME_LIST_MAX) {
 		assert_int_equal(longer.count, l.count + 1);
-		assert_int_equal(name_list_claim(&longer, "office", KEY), NAME_PROVEN);
+		assert_int_equal(name_list_claim(&longer, "office", KEY),
+				 NAME_PROVEN);
 	}
 	name_list_free(&l);
 	name_list_free(&longer);

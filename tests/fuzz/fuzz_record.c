@@ -1,6 +1,7 @@
-/* Compressed records. The input is a series of writes on a link or a queue. Each
- * must arrive unchanged, and never grow on the line. The last record is authentic,
- * but its zstd frame is damaged: it may fail, and must keep the limit of expansion.
+/* Compressed records. The input is a series of writes on a link or a queue.
+ * Each must arrive unchanged, and never grow on the line. The last record is
+ * authentic, but its zstd frame is damaged: it may fail, and must keep the
+ * limit of expansion.
  */
 #include "fuzz.h"
 #include "keyed_pair.h"
@@ -26,7 +27,8 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 	return 0;
 }
 
-/* Repeats a piece of the input, so that a short one can fill several records. */
+/* Repeats a piece of the input, so that a short one can fill several records.
+ */
 static struct buf take_text(struct tape *in)
 {
 	unsigned times = 1 + take(in, 256);
@@ -41,7 +43,8 @@ static struct buf take_text(struct tape *in)
 }
 
 /* The records arrive in two reads. */
-static void send_valid(struct channel *from, struct channel *to, struct tape *in)
+static void send_valid(struct channel *from, struct channel *to,
+		       struct tape *in)
 {
 	struct buf text = take_text(in), plain = { 0 };
 	struct iovec sealed = seal_bytes(from, text.data, text.len);
@@ -50,9 +53,9 @@ static void send_valid(struct channel *from, struct channel *to, struct tape *in
 
 	assert_true(n <= text.len + OVERHEAD * howmany(text.len,
 						       CHANNEL_RECORD_MAX));
-	assert_int_equal(
-		channel_unpack(to, line, n * take(in, 256) / 255, &first, &plain),
-		ERR_OK);
+	assert_int_equal(channel_unpack(to, line, n * take(in, 256) / 255,
+					&first, &plain),
+			 ERR_OK);
 	assert_int_equal(
 		channel_unpack(to, line + first, n - first, &second, &plain),
 		ERR_OK);
@@ -69,8 +72,9 @@ static size_t damage_frame(const struct channel *from, struct tape *in,
 			   uint8_t frame[CHANNEL_RECORD_MAX])
 {
 	struct buf text = take_text(in);
-	size_t n = from->codec->compress(&from->dictionary, (uint8_t *)text.data,
-					 text.len, frame, CHANNEL_RECORD_MAX / 2);
+	size_t n =
+		from->codec->compress(&from->dictionary, (uint8_t *)text.data,
+				      text.len, frame, CHANNEL_RECORD_MAX / 2);
 
 	n -= MIN(n, (size_t)(in->n % 4) * 8);
 	n += (size_t)take(in, 256) * 16;
@@ -93,7 +97,8 @@ static void send_damaged(struct channel *from, struct channel *to,
 	line = exact_copy(record, n + OVERHEAD);
 	e = channel_unpack(to, line, n + OVERHEAD, &used, &plain);
 	assert_int_equal(e, plain.len > 0 ? ERR_OK : ERR_SYNTAX);
-	assert_true(plain.len <= MIN(n * CHANNEL_RATIO_MAX, CHANNEL_RECORD_MAX));
+	assert_true(plain.len <=
+		    MIN(n * CHANNEL_RATIO_MAX, CHANNEL_RECORD_MAX));
 	free(line);
 	buf_free(&plain);
 }

@@ -32,7 +32,7 @@ struct world {
 	struct buf status;  /* the answer of a 0.2.0 daemon */
 	/* Sees each frame that is written. */
 	void (*check)(struct connection *c, const struct message *m);
-	void (*idle)(void); /* runs while the code under test waits in poll */
+	void (*idle)(void);  /* runs while the code under test waits in poll */
 	void (*serve)(void); /* `idle` while a client of values is served */
 };
 

@@ -19,7 +19,8 @@ static const struct node *node_of(const struct sim *s, const struct waiter *w)
 /* Returns the links that are up and not congested. */
 static link_set usable(const struct sim *s, const struct waiter *w)
 {
-	return (link_set)(s->peers.v[w->peer].links & ~check_congested(s, w->peer));
+	return (link_set)(s->peers.v[w->peer].links &
+			  ~check_congested(s, w->peer));
 }
 
 static uint64_t high_of(const struct sim *s, const struct waiter *w,

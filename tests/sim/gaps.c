@@ -51,7 +51,8 @@ void gaps_before_step(struct sim *s, uint32_t peer, const struct event *ev)
 
 bool gaps_awaits_slow_source(struct sim *s, uint32_t peer, uint32_t number)
 {
-	uint8_t asked = check_asked_since(s, peer, number, sim_now(s) - TIMEOUT_MS);
+	uint8_t asked =
+		check_asked_since(s, peer, number, sim_now(s) - TIMEOUT_MS);
 	link_set sources = check_announcers(s, peer, number);
 	uint64_t rate;
 
@@ -61,7 +62,8 @@ bool gaps_awaits_slow_source(struct sim *s, uint32_t peer, uint32_t number)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		uint32_t other = peers_neighbor(s, peer, i);
 
-		if ((sources & link_bit(i)) == 0 || !check_owes_nothing(s, peer, i))
+		if ((sources & link_bit(i)) == 0 ||
+		    !check_owes_nothing(s, peer, i))
 			continue;
 		if (slow_path_rate(s, other, peer) > rate &&
 		    check_holds(s, other, number))

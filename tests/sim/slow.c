@@ -31,7 +31,8 @@ uint64_t slow_rate(const struct sim *s, uint32_t peer)
 
 uint64_t slow_path_rate(const struct sim *s, uint32_t from, uint32_t to)
 {
-	if (has_slow_source(s) && from == s->options.servers - 1 && is_shop(s, to))
+	if (has_slow_source(s) && from == s->options.servers - 1 &&
+	    is_shop(s, to))
 		return (uint64_t)(s->options.slow_mbits * BYTES_PER_MS) + 1;
 	return slow_rate(s, to);
 }

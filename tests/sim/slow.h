@@ -21,7 +21,7 @@ struct slow {
 	int64_t alarm_ms; /* when the next alarm is due */
 	uint32_t restarts;
 	int64_t restart_ms; /* when the next one is due, or 0 */
-	double stores;    /* the size of the stream */
+	double stores;      /* the size of the stream */
 };
 
 struct sim;

@@ -17,7 +17,7 @@ struct write {
 	struct buf record; /* with its seal, if any */
 	struct hash id;
 	uint64_t version;
-	uint64_t serial; /* in the writer's table */
+	uint64_t serial;  /* in the writer's table */
 	uint64_t sent_ms; /* by the writer's clock */
 	int64_t merged_ms;
 	uint32_t key, peer;
@@ -39,8 +39,8 @@ struct replica {
 	uint64_t position;               /* in the table's changes */
 	uint64_t taken, written;         /* serials */
 	uint64_t taken_sealed, written_sealed;
-	uint64_t doubts_ended;           /* how often */
-	int64_t skew_ms;                 /* of its clock */
+	uint64_t doubts_ended; /* how often */
+	int64_t skew_ms;       /* of its clock */
 	int64_t started_ms;
 	uint32_t last_write;
 	unsigned disk; /* enum disk_state */

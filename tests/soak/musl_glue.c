@@ -1,4 +1,5 @@
-/* What Debian's libraries take from glibc and musl lacks; see scripts/musl.sh. */
+/* What Debian's libraries take from glibc and musl lacks; see scripts/musl.sh.
+ */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdarg.h>

@@ -18,7 +18,8 @@ static inline void keyed_pair(struct channel *dialer, struct channel *acceptor)
 	assert_int_equal(channel_answer(&ring, CHANNEL_TO_PEER, secret, first,
 					second, acceptor, &id),
 			 ERR_OK);
-	assert_int_equal(channel_dialed(&x, &ring.v[0], second, dialer), ERR_OK);
+	assert_int_equal(channel_dialed(&x, &ring.v[0], second, dialer),
+			 ERR_OK);
 }
 
 /* The result belongs to the channel. */

@@ -17,13 +17,13 @@ static inline bool says_with_pings(struct fixture *f, enum message_type type,
 			step_kind(f, EV_TICK);
 		for (uint8_t i = 0; i < LINK_SLOTS && !said(f, type); i++) {
 			const struct link_state *l = &f->node->n.links[i];
-			struct message m = {
-				.type = MSG_LIVELINESS_REPLY,
-				.liveliness_reply = { .nonce = l->ping_nonce,
-						      .neighbors = 8 }
-			};
+			struct message m = { .type = MSG_LIVELINESS_REPLY,
+					     .liveliness_reply = {
+						     .nonce = l->ping_nonce,
+						     .neighbors = 8 } };
 
-			if (l->up && l->pinging && f->now >= l->ping_ms + rtt_ms)
+			if (l->up && l->pinging &&
+			    f->now >= l->ping_ms + rtt_ms)
 				hear(f, i, &m);
 		}
 		if (said(f, type) != NULL)

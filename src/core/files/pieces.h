@@ -22,8 +22,8 @@ struct pieces {
 	uint64_t size;
 	uint64_t held; /* received bytes, verified or not */
 	uint32_t count, verified;
-	uint8_t *have;  /* a bit for each verified piece */
-	uint8_t *begun; /* and for each that is verified or open */
+	uint8_t *have;   /* a bit for each verified piece */
+	uint8_t *begun;  /* and for each that is verified or open */
 	struct buf open; /* in the order in which they were begun */
 	/* Sources share no piece, so that a faulty one spoils only its own. Set
 	 * it after wrong bytes; a reset keeps it. */

@@ -2,7 +2,7 @@
  * others there are, and limits the links to relayed members (R28). */
 #include "core/membership/membership.h"
 
-#define OUTER_COUNTED 2 /* links outside the backbone that count as dials */
+#define OUTER_COUNTED 2    /* links outside the backbone that count as dials */
 #define RELAYED_ACCEPTED 8 /* relayed neighbors; more only if urgent */
 
 static unsigned count_backbone(const struct neighbors *n)

@@ -17,7 +17,8 @@ void uplink_on_reply(struct uplink *u, int64_t sent_ms, int64_t now_ms)
 {
 	int64_t rtt_ms = now_ms - sent_ms;
 
-	/* A repeated ping is already marked. The reply may be to its original. */
+	/* A repeated ping is already marked. The reply may be to its original.
+	 */
 	if (u->delayed_ms != sent_ms)
 		uplink_note_rtt(u, rtt_ms);
 	if (rtt_ms > (u->calibrated ? u->least_ms : 0) + QUEUE_MS)

@@ -1,5 +1,6 @@
 /* Estimates from a link's pings whether this machine's uplink is full (R30). A
- * full uplink delays the pings of all links; a slow neighbor only its own. Pure.
+ * full uplink delays the pings of all links; a slow neighbor only its own.
+ * Pure.
  */
 #ifndef CORE_NEIGHBORS_UPLINK_H
 #define CORE_NEIGHBORS_UPLINK_H
@@ -11,8 +12,8 @@ struct uplink {
 	int64_t least_ms;   /* the shortest round trip, or -1 */
 	bool calibrated;    /* least_ms was not only measured under load */
 	int64_t delayed_ms; /* when the last ping that failed the probe left */
-	int64_t idle_ms;    /* when the last ping that passed the idle test left */
-	int64_t busy_ms;    /* the idle test pauses until then */
+	int64_t idle_ms; /* when the last ping that passed the idle test left */
+	int64_t busy_ms; /* the idle test pauses until then */
 };
 
 /* Lowers the shortest round trip. Ignores a negative one. */

@@ -5,10 +5,12 @@
 
 #include "wire/post_batch.h"
 
-#define POST_PACE_MS 4000 /* between batches */
-#define POST_DELIVER_MS 60000 /* for a batch, without progress */
+#define POST_PACE_MS 4000       /* between batches */
+#define POST_DELIVER_MS 60000   /* for a batch, without progress */
 #define POST_RETRY_MAX_MS 40000 /* plus up to half as much at random */
-#define POST_PROBE_MS 3600000 /* an idle queue looks for a restored collector */
+#define POST_PROBE_MS                                           \
+	3600000 /* an idle queue looks for a restored collector \
+		 */
 
 struct post_size {
 	size_t room; /* bytes of a batch's lines */
@@ -49,9 +51,10 @@ struct post_facts {
 #define POST_FORK (-1)
 
 bool post_is_same(struct post_mark a, struct post_mark b);
-/* Returns the number after which to continue. POST_FORK: a copy of this process,
- * as from a snapshot with memory, may have sent other posts in that run. After
- * a crash, a restored disk looks the same, and its waiting posts are repeated. */
+/* Returns the number after which to continue. POST_FORK: a copy of this
+ * process, as from a snapshot with memory, may have sent other posts in that
+ * run. After a crash, a restored disk looks the same, and its waiting posts are
+ * repeated. */
 long long post_seek(const struct post_facts *f);
 
 /* In bytes, except for `queues`. */

@@ -1,5 +1,5 @@
-/* The search for the posts of a batch that a handler cannot store: whom a failure
- * blames, what to offer next, and when other senders get the handler
+/* The search for the posts of a batch that a handler cannot store: whom a
+ * failure blames, what to offer next, and when other senders get the handler
  * (docs/databases.md). Pure. */
 #ifndef CORE_POST_SEARCH_H
 #define CORE_POST_SEARCH_H
@@ -7,7 +7,8 @@
 #include "wire/post_batch.h"
 
 #define POST_SUSPECTS_MAX 64
-#define POST_SUSPECT_MS 900000 /* outlasts a hang, a rest and a sender's pause */
+#define POST_SUSPECT_MS \
+	900000 /* outlasts a hang, a rest and a sender's pause */
 /* After this much of the handler's time, the sender is answered. It then sends
  * the rest of its batch again, so a shorter time would cost it traffic. */
 #define POST_SEARCH_MS 10000
@@ -29,15 +30,17 @@ struct post_suspects {
 
 struct post_search {
 	struct post_suspects *suspects;
-	int64_t retry_for_ms;  /* 0: nothing is set aside */
-	struct post_batch rest; /* its `after` is the mark that has been reached */
-	bool has_gap;           /* before the first post of the rest */
-	size_t span;            /* one of so many next posts has failed; or 0 */
-	size_t step;            /* the size of an offer otherwise */
-	size_t streak;          /* posts stored since one was set aside */
-	struct post_batch hung; /* the rest when the handler timed out; or empty */
-	bool has_moved;         /* a post has been stored or set aside */
-	int64_t spent_ms;       /* in its earlier turns */
+	int64_t retry_for_ms; /* 0: nothing is set aside */
+	/* its `after` is the mark that has been reached */
+	struct post_batch rest;
+	bool has_gap;  /* before the first post of the rest */
+	size_t span;   /* one of so many next posts has failed; or 0 */
+	size_t step;   /* the size of an offer otherwise */
+	size_t streak; /* posts stored since one was set aside */
+	/* the rest when the handler timed out; or empty */
+	struct post_batch hung;
+	bool has_moved;   /* a post has been stored or set aside */
+	int64_t spent_ms; /* in its earlier turns */
 };
 
 /* How the handler has ended on an offer. */
@@ -55,7 +58,8 @@ enum post_next {
 };
 
 /* status: a command's exit status, or a socket's HTTP status; 0 for none. */
-enum post_blame post_blame(enum answer_verdict failure, bool is_socket, int status);
+enum post_blame post_blame(enum answer_verdict failure, bool is_socket,
+			   int status);
 /* Returns for how many of the first posts the output begins with receipts. */
 size_t post_count_receipts(const struct post_batch *offer, struct bytes output);
 
@@ -66,8 +70,9 @@ struct post_batch post_search_offer(const struct post_search *s);
 enum post_next post_search_judge(struct post_search *s, struct post_trial t);
 /* Passes the post of SEARCH_SET_ASIDE, once that is on the disk. */
 enum post_next post_search_skip(struct post_search *s, enum post_blame blame);
-/* Decides whether the next offer comes now, in a later turn, or never. This turn
- * has lasted turn_ms, and has followed a run of rival_ms for another sender. */
+/* Decides whether the next offer comes now, in a later turn, or never. This
+ * turn has lasted turn_ms, and has followed a run of rival_ms for another
+ * sender. */
 enum post_next post_search_pace(struct post_search *s, int64_t turn_ms,
 				int64_t rival_ms);
 

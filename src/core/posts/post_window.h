@@ -22,8 +22,8 @@ struct post_window {
 	size_t limit, unanswered;
 	size_t delayed_bytes; /* an earlier window that met queueing; or 0 */
 	int64_t delayed_ms;   /* how long its answer took */
-	int64_t foreign_ms;   /* queueing that a smaller window does not reduce */
-	bool has_rival;       /* set by the owner: an earlier queue has a backlog */
+	int64_t foreign_ms; /* queueing that a smaller window does not reduce */
+	bool has_rival; /* set by the owner: an earlier queue has a backlog */
 	unsigned oldest, count;
 	struct post_flight flights[POST_FLIGHTS_MAX];
 };
@@ -37,7 +37,8 @@ struct post_trip {
 /* Returns the limit after the answer to a batch, given its `unanswered`. */
 size_t post_window_limit(size_t limit, size_t unanswered, struct post_trip t);
 /* Sets that limit, but ignores queueing that this queue does not cause. */
-void post_window_adapt(struct post_window *w, size_t unanswered, struct post_trip t);
+void post_window_adapt(struct post_window *w, size_t unanswered,
+		       struct post_trip t);
 void post_window_add(struct post_window *w, struct post_flight f);
 /* Gives up all batches, and cuts the limit to one batch. */
 void post_window_reset(struct post_window *w);

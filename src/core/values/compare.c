@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#define TURN_FIRST_MS 1000 /* for a neighbor to answer; the next gets twice */
-#define TURN_PINGS 4 /* prompt pings that end an overdue turn */
+#define TURN_FIRST_MS 1000   /* for a neighbor to answer; the next gets twice */
+#define TURN_PINGS 4         /* prompt pings that end an overdue turn */
 #define ANSWER_PART_MS 30000 /* the longest that a slow part may take */
-#define CELLS_MIN_KEYS 8192 /* in a smaller table, cells save nothing */
+#define CELLS_MIN_KEYS 8192  /* in a smaller table, cells save nothing */
 #define SPARE_IDS 65536 /* ids kept of a neighbor, beyond our table's size */
 
 /* --- holdings --- */

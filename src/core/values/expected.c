@@ -71,13 +71,16 @@ const struct member_record *expected_missing(const struct expected *e,
 	return NULL;
 }
 
-enum machine_presence expected_presence(const struct expected *e, const struct step *s,
-				const struct member_record *m, int64_t since_ms)
+enum machine_presence expected_presence(const struct expected *e,
+					const struct step *s,
+					const struct member_record *m,
+					int64_t since_ms)
 {
 	int64_t listed_ms = e->listed_ms[m - e->machines.v];
 	uint8_t slot = links_by_addr(s->n, &m->id.addr);
 
-	/* A link tells the daemon from a pipeline that has taken its address. */
+	/* A link tells the daemon from a pipeline that has taken its address.
+	 */
 	if (slot != LINK_NONE ? s->n->links[slot].values
 			      : listed_ms != 0 && listed_ms >= since_ms)
 		return PRESENCE_LIVE;

@@ -26,8 +26,9 @@ const struct member_record *expected_missing(const struct expected *e,
 					     const struct step *s);
 /* Returns whether a machine from expected_missing runs. The seeds' lists count
  * from since_ms on; 0 means that no round has brought any yet. */
-enum machine_presence expected_presence(const struct expected *e, const struct step *s,
-				const struct member_record *m,
-				int64_t since_ms);
+enum machine_presence expected_presence(const struct expected *e,
+					const struct step *s,
+					const struct member_record *m,
+					int64_t since_ms);
 
 #endif

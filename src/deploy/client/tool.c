@@ -54,9 +54,10 @@ bool tool_sign(struct buf *text, const char *space, const char *key)
 	status = tool_run((char **)argv, file, false);
 	ok = status > 0 ? FAIL("ssh-keygen cannot sign with %s", key)
 			: status == 0;
-	ok = ok && ((lseek(fileno(file), (off_t)text->len, SEEK_SET) >= 0 &&
-		     files_read_all(fileno(file), SIZE_MAX / 2, text) == ERR_OK) ||
-		    FAIL("cannot read the signature: %m"));
+	ok = ok &&
+	     ((lseek(fileno(file), (off_t)text->len, SEEK_SET) >= 0 &&
+	       files_read_all(fileno(file), SIZE_MAX / 2, text) == ERR_OK) ||
+	      FAIL("cannot read the signature: %m"));
 	fclose(file);
 	return ok;
 }

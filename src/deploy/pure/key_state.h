@@ -10,8 +10,8 @@ enum network_key_state { KEY_CURRENT, KEY_REFUSED, KEY_UNCONFIRMED };
  * majority decides, because an excluded seed keeps the old key. A tie passes
  * only after an exclusion: otherwise the seed that agrees may be the outdated
  * one. `answered`: a seed has told whether it has a notice. */
-static inline enum network_key_state key_state_of(size_t accepted, size_t refused,
-					  bool answered, bool has_excluded)
+static inline enum network_key_state
+key_state_of(size_t accepted, size_t refused, bool answered, bool has_excluded)
 {
 	if (refused > accepted ||
 	    (refused > 0 && refused == accepted && !has_excluded))

@@ -11,7 +11,7 @@ struct responder {
 	int stop_fd; /* a signalfd, which a worker inherits for its own signals
 		      */
 	struct ticket tickets[TICKETS];
-	int examiner; /* its process, or 0 */
+	int examiner;                   /* its process, or 0 */
 	int64_t examined_ms, rested_ms; /* when it began; when the next may */
 };
 

@@ -146,7 +146,8 @@ struct step_failure *run_failure(void)
 	return &failure;
 }
 
-static bool run_within(const struct target *t, enum target_step step, int64_t ms)
+static bool run_within(const struct target *t, enum target_step step,
+		       int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
 	int64_t deadline_ms = clock_ms() + ms;

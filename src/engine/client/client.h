@@ -16,13 +16,14 @@ struct client;
 
 struct client_state {
 	bool connected;
-	uint16_t port;                     /* of the last daemon; 0: none */
-	bool full;                         /* the backlog is full */
-	bool queued; /* the last acknowledgement was by a journal alone */
+	uint16_t port;   /* of the last daemon; 0: none */
+	bool full;       /* the backlog is full */
+	bool queued;     /* the last acknowledgement was by a journal alone */
 	bool awaited;    /* but a distant neighbor may still answer */
 	bool strips_ttl; /* the connected daemon is too old for TTLs */
 	bool blocked;    /* the backlog has a TTL, and so is held back */
-	int64_t held_ms; /* when the daemon last said that it awaits a neighbor */
+	/* when the daemon last said that it awaits a neighbor */
+	int64_t held_ms;
 	/* Message counts, as in struct backlog. `unsent` counts those that no
 	 * daemon can have received. */
 	uint64_t added, confirmed, abandoned, unsent;

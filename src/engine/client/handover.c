@@ -62,9 +62,8 @@ bool handover(struct member *me, struct attach *daemon)
 	for (size_t i = 0; i < held.len / sizeof *v; i++)
 		if (!identity_equal(&v[i].run, &daemon->daemon))
 			v[n++] = v[i];
-	for (bool dialed = false;
-	     done < n && clock_ms() < deadline_ms &&
-	     !sock_is_readable(daemon->stop_fd);) {
+	for (bool dialed = false; done < n && clock_ms() < deadline_ms &&
+				  !sock_is_readable(daemon->stop_fd);) {
 		size_t more = ask(daemon, v + done, n - done);
 
 		done += more;

@@ -11,9 +11,9 @@
 struct incoming {
 	struct sub *sub;
 	struct gather gather;
-	bool verified; /* the daemon checks signatures */
-	bool skip;     /* the history has yet to be skipped */
-	bool paused;   /* on this connection */
+	bool verified;  /* the daemon checks signatures */
+	bool skip;      /* the history has yet to be skipped */
+	bool paused;    /* on this connection */
 	int64_t age_ms; /* the minimum age of the Messages that follow */
 };
 

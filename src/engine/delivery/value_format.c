@@ -109,8 +109,9 @@ int value_exit_status(enum value_status s)
 				    : PROMPT_UNREACHABLE;
 }
 
-#define QUEUED_WARNING \
-	"queued on this machine: no neighbor has it yet, or no seed is reachable"
+#define QUEUED_WARNING                                                   \
+	"queued on this machine: no neighbor has it yet, or no seed is " \
+	"reachable"
 
 const char *value_warning(const struct value_result *r)
 {

@@ -33,7 +33,7 @@ void content_wake(struct content *c);
 
 struct content_info {
 	enum file_state state;
-	uint64_t held;      /* bytes that are here */
+	uint64_t held; /* bytes that are here */
 	/* Grows while the file arrives here or at a source, or waits behind one
 	 * that arrives. For unknown content, it counts all downloads. */
 	uint64_t received;
@@ -59,7 +59,8 @@ struct content_info content_state(struct content *c, struct plain_text key,
 				  enum content_need need);
 /* Has surplus parts dropped if that makes room for a copy of so many bytes, and
  * returns whether to wait for that. The copy's file system is recognized by its
- * size, because overlays and subvolumes have devices of their own. Accepts NULL.
+ * size, because overlays and subvolumes have devices of their own. Accepts
+ * NULL.
  */
 bool content_make_room(struct content *c, uint64_t bytes, uint64_t disk_size);
 /* Finds the content of a key's current record. Accepts NULL. */
@@ -73,8 +74,8 @@ bool content_previous(struct content *c, struct plain_text key,
  * may wait for its successor, and so counts only with `releases`. Accepts NULL.
  */
 bool content_is_erased(struct content *c, uint64_t serial, bool releases);
-/* Returns EDQUOT or ENOSPC if not even the smallest file would fit after all old
- * versions and surplus parts were removed; otherwise 0. */
+/* Returns EDQUOT or ENOSPC if not even the smallest file would fit after all
+ * old versions and surplus parts were removed; otherwise 0. */
 int content_check_room(struct content *c);
 /* Explains an errno of this module, and names the setting involved. EDQUOT
  * stands for files_quota, and EMSGSIZE for max_file. */

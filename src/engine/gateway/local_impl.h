@@ -16,7 +16,7 @@ struct host {
 	struct member *me;
 	struct value_clients value_clients;
 	size_t accepted; /* guests whose Follow was accepted */
-	bool is_daemon; /* else it ends together with its only client */
+	bool is_daemon;  /* else it ends together with its only client */
 	struct outlook now;
 	bool ready;   /* it has heard of earlier messages, or is alone */
 	bool cut_off; /* it has had no neighbor for CUT_OFF_MS */
@@ -47,7 +47,7 @@ struct guest {
 	struct interest events;
 	int64_t came_ms;
 	bool accepted;
-	bool waits; /* its next Message cannot be published yet */
+	bool waits;        /* its next Message cannot be published yet */
 	int64_t served_ms; /* when it last did not wait, or was told why */
 	bool ended;
 	uint64_t data_max;

@@ -87,8 +87,8 @@ void rpc_free_place(struct rpc_call *c)
 
 bool rpc_is_cancelled(const struct rpc_client *c)
 {
-	return c->me->observer.is_ending(c->me->observer.ctx) ||
-	       c->displaced || c->has_left(c->ctx);
+	return c->me->observer.is_ending(c->me->observer.ctx) || c->displaced ||
+	       c->has_left(c->ctx);
 }
 
 bool rpc_pause(const struct rpc_call *c)

@@ -29,9 +29,9 @@ struct rpc_client {
 struct rpc_call {
 	struct rpc_client client;
 	const struct rpc_request *request;
-	struct buf reason; /* of a failure; one line */
-	struct buf lines;  /* the result: a JSON object on each */
-	bool repeatable;   /* it has failed, and has changed nothing */
+	struct buf reason;     /* of a failure; one line */
+	struct buf lines;      /* the result: a JSON object on each */
+	bool repeatable;       /* it has failed, and has changed nothing */
 	struct rpc_call *next; /* that has a place */
 };
 

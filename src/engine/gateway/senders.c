@@ -128,9 +128,9 @@ static enum sender_verdict judge(const struct sender *s)
 {
 	struct outlook node = hub_outlook(s->me->hub);
 
-	return sender_log_judge(pending_fate(s), &node,
-				journal_state(s->me->journal).id != 0,
-				clock_ms() - s->me->started_ms < hub_alone_ms());
+	return sender_log_judge(
+		pending_fate(s), &node, journal_state(s->me->journal).id != 0,
+		clock_ms() - s->me->started_ms < hub_alone_ms());
 }
 
 static void recover(struct sender *s)

@@ -1,6 +1,6 @@
-/* The member events whose hook has failed, and has not succeeded for that member
- * since. They are the lines of HOOKS_FAILED_FILE, which the operator may remove.
- * Any thread. */
+/* The member events whose hook has failed, and has not succeeded for that
+ * member since. They are the lines of HOOKS_FAILED_FILE, which the operator may
+ * remove. Any thread. */
 #ifndef HOOKS_FAILURES_H
 #define HOOKS_FAILURES_H
 

@@ -46,8 +46,9 @@ size_t forget_at_seeds(const struct member *me, const char *name)
 	if (pool_start(&pool, "seed-client", CONFIG_SEEDS_MAX, 0) != ERR_OK)
 		return n;
 	for (size_t i = 0; i < n; i++) {
-		all[i] = (struct request){ .job.run = ask, .me = me,
-					   c->seeds[i], name };
+		all[i] = (struct request){
+			.job.run = ask, .me = me, c->seeds[i], name
+		};
 		(void)!pool_submit(pool, &all[i].job);
 	}
 	(void)pool_wait(pool, me->observer.is_ending, me->observer.ctx);

@@ -10,10 +10,10 @@
 #define JOURNAL_STALL_MS 1000 /* a slower write is not waited for */
 
 struct journal_state {
-	uint64_t id;  /* 0: there is none, or it has failed */
-	bool failing; /* there is one, and it has failed */
+	uint64_t id;     /* 0: there is none, or it has failed */
+	bool failing;    /* there is one, and it has failed */
 	bool identified; /* it is known to belong to this network */
-	bool stalled; /* the write in progress exceeds JOURNAL_STALL_MS */
+	bool stalled;    /* the write in progress exceeds JOURNAL_STALL_MS */
 	bool copied_on_write; /* its bound on disk use may then not hold */
 	/* Own messages up to `committed` survive a crash; up to `synced`, a
 	 * power loss. */

@@ -9,10 +9,11 @@
 #define QUOTA_LINES 10 /* in QUOTA_MS */
 #define QUOTA_MS 60000
 #define FLOOD_LINES 10000 /* then one a millisecond; see may_log_each */
-#define ID_SHOWN 12 /* digits, as at the prompt */
-#define BINARY_SHOWN 4 /* unprintable bytes logged of a binary message */
-#define BINARY_STEP 24 /* bytes that are decoded first, which usually suffice \
-			*/
+#define ID_SHOWN 12       /* digits, as at the prompt */
+#define BINARY_SHOWN 4    /* unprintable bytes logged of a binary message */
+#define BINARY_STEP                                               \
+	24 /* bytes that are decoded first, which usually suffice \
+	    */
 
 /* A string in a fixed-size array, which is faster to copy. */
 struct piece {

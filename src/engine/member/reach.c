@@ -72,7 +72,8 @@ static struct addr own_seed(const struct config_seed *seed)
 		if (marked ? addr_is_loopback(a) : !sock_is_taken(a))
 			continue;
 		if (a->family == ADDR_V4 && addr_is_loopback(a))
-			interfaces_outward(a); /* a host's own name, on Debian */
+			interfaces_outward(
+				a); /* a host's own name, on Debian */
 		return *a;
 	}
 	return (struct addr){ 0 };
@@ -117,18 +118,20 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 	int64_t ms = s->config->overlay.seed_timeout_ms;
 	struct dialing d = { &g, &x->addr, w, .within_ms = ms };
 	struct message list = { .type = MSG_GET_PEER_LIST }, reply = { 0 };
-	/* Through the relay, the own seed's call would pass for another host's. */
+	/* Through the relay, the own seed's call would pass for another host's.
+	 */
 	const struct message *m =
 		x->own && addr_is_relayed(self) ? &list : &s->request;
 	bool answered = false;
 	struct talk t;
 
 	if (!stopped && x->seed != NULL) {
-		answered = seed_talk(x->seed, &(struct asker){ &g, .from = self },
-				     m, MSG_PEER_LIST, w, ms, &reply,
-				     &x->addr) == ERR_OK &&
-			   !network_differs(s->config->peer.network,
-					    reply.peer_list.network);
+		answered =
+			seed_talk(x->seed, &(struct asker){ &g, .from = self },
+				  m, MSG_PEER_LIST, w, ms, &reply,
+				  &x->addr) == ERR_OK &&
+			!network_differs(s->config->peer.network,
+					 reply.peer_list.network);
 		if (answered)
 			s->seed = true;
 	} else if (!stopped && !is_this_host(&x->addr, self) &&
@@ -178,7 +181,8 @@ static void ask_witnesses(struct survey *s, int64_t head_start_ms,
 
 	for (size_t i = 0; i < s->config->seed_count; i++) {
 		all[n] = (struct witness){ .seed = &s->config->seeds[i],
-					   .own = !addr_is_none(&s->own_seeds[i]) };
+					   .own = !addr_is_none(
+						   &s->own_seeds[i]) };
 		n += !(all[n].own && s->tests_port);
 	}
 	for (size_t i = hub_neighbors(s->me->hub, v); i > 0; i--)
@@ -212,7 +216,8 @@ static void report_seed_port(struct survey *s, int64_t wait_ms, struct buf *b)
 			break;
 	}
 	if (s->tests_port)
-		buf_fmt(b, ",\"seed_port\":%s", s->seed_port ? "true" : "false");
+		buf_fmt(b, ",\"seed_port\":%s",
+			s->seed_port ? "true" : "false");
 }
 
 /* Returns ERR_OK if a name of this machine's seeds, or of the others, resolves;
@@ -245,8 +250,10 @@ static void report_lookups(struct survey *s, int64_t end_ms, struct buf *b)
 		poll(NULL, 0, LOOKUP_CHECK_MS);
 	/* A seed that has moved may not have been asked yet. */
 	for (size_t i = 0; i < s->config->seed_count && e != ERR_OK &&
-			   clock_ms() < end_ms && !o->is_ending(o->ctx); i++) {
-		struct witness x = { .survey = s, .seed = &s->config->seeds[i] };
+			   clock_ms() < end_ms && !o->is_ending(o->ctx);
+	     i++) {
+		struct witness x = { .survey = s,
+				     .seed = &s->config->seeds[i] };
 
 		if (lookup_result(x.seed->host) == ERR_MISLED)
 			ask_witness(&x.job, NULL, false);
@@ -262,8 +269,8 @@ static bool is_firewalled(struct member *me)
 {
 	struct addr seen_as;
 
-	return me->counters.calls == 0 && !seeds_reach_me(me->seeds, &seen_as) &&
-	       !addr_is_none(&seen_as);
+	return me->counters.calls == 0 &&
+	       !seeds_reach_me(me->seeds, &seen_as) && !addr_is_none(&seen_as);
 }
 
 /* Runs the tests, and prints the results as one object. */
@@ -274,7 +281,8 @@ static void report_survey(struct survey *s, struct buf *b)
 	s->self = hub_self(s->me->hub).addr;
 	s->expects_call = !is_firewalled(s->me);
 	if (s->expects_call)
-		s->request.reg.id = (struct identity){ TEST_INCARNATION, s->self };
+		s->request.reg.id =
+			(struct identity){ TEST_INCARNATION, s->self };
 	else
 		s->request.type = MSG_GET_PEER_LIST;
 	for (size_t i = 0; i < s->config->seed_count; i++)
@@ -295,8 +303,8 @@ static void report_survey(struct survey *s, struct buf *b)
 	buf_str(b, "}\n");
 }
 
-/* Makes the peer relayed. Without the leases, the seeds would list it twice until
- * their dials of the closed port have timed out. */
+/* Makes the peer relayed. Without the leases, the seeds would list it twice
+ * until their dials of the closed port have timed out. */
 static void switch_to_relay(struct member *me)
 {
 	struct identity former = hub_self(me->hub), now;
@@ -318,9 +326,11 @@ struct retest {
 static bool is_open(struct retest *x, const struct addr *a, struct waker *w)
 {
 	struct member *me = x->me;
-	struct message m = { MSG_REGISTER, .reg = { .id = { TEST_INCARNATION, *a },
-						    .relays = true } };
-	/* The route may have moved since the start, so it chooses the source. */
+	struct message m = { MSG_REGISTER,
+			     .reg = { .id = { TEST_INCARNATION, *a },
+				      .relays = true } };
+	/* The route may have moved since the start, so it chooses the source.
+	 */
 	struct addr from = me->memory.learn_address
 				   ? (struct addr){ .family = a->family }
 				   : me->memory.direct;

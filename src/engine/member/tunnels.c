@@ -12,8 +12,8 @@
 
 #define PAUSE_MS 250 /* before a tunnel is dialed again; it doubles */
 #define PAUSE_MAX_MS 8000
-#define STAY_MS 60000 /* after a move; a name's answers may alternate */
-#define CALLS_MAX 64 /* that are being accepted */
+#define STAY_MS 60000  /* after a move; a name's answers may alternate */
+#define CALLS_MAX 64   /* that are being accepted */
 #define RINGS_MAX 1024 /* that wait for that */
 #define ACCEPT_PAUSE_MS 50
 #define ACCEPT_MS 10000 /* from the Ring */
@@ -30,7 +30,7 @@ struct tunnel {
 	atomic_bool obsolete; /* another one takes its place, if any */
 	struct addr lan[LAN_MAX]; /* as this seed says; under the lock */
 	size_t lan_count;
-	bool tried;           /* written under the lock, by its thread */
+	bool tried; /* written under the lock, by its thread */
 	bool warned;
 };
 
@@ -49,7 +49,7 @@ struct tunnels {
 	struct addr bound; /* the host on which the member listens */
 	struct pool *threads, *calls;
 	atomic_size_t open, formers; /* working tunnels, by `former` */
-	struct mutex mu; /* tunnels.mu; guards the rest */
+	struct mutex mu;             /* tunnels.mu; guards the rest */
 	struct cond tried;
 	struct tunnel *tunnels;
 	atomic_bool restarted; /* a new tunnel may replace one that was down */
@@ -247,7 +247,8 @@ static bool find_local(const struct tunnel *l, struct waker *w,
 	if (addr_is_wildcard(out) && lookup(l->seed.host, l->seed.port, w,
 					    LOOKUP_QUICK_MS, v, &n) == ERR_OK)
 		for (size_t i = 0; i < n && addr_is_wildcard(out); i++)
-			if (v[i].family == out->family || out->family == ADDR_V6)
+			if (v[i].family == out->family ||
+			    out->family == ADDR_V6)
 				(void)!sock_local_toward(&v[i], out);
 	out->port = l->self.addr.port;
 	return !addr_is_wildcard(out) && !addr_is_loopback(out);

@@ -6,17 +6,25 @@
 #include "io/os/clock.h"
 
 /* These need a restart: the member's address and identity, the sizes of tables,
- * signing, since a run signs all of its messages or none (R18), and compression,
- * which a connection agrees on only once. */
+ * signing, since a run signs all of its messages or none (R18), and
+ * compression, which a connection agrees on only once. */
 static const char *const fixed[] = {
-	"peer.listen",     "peer.advertise",
-	"peer.network",    "peer.name",
-	"peer.tags",       "peer.remember",
-	"peer.state_dir",  "overlay.max_candidates",
-	"gossip.max_runs", "store.persist",
-	"security.sign",   "security.require_signed",
-	"control.clients", "peer.relay",
-	"store.use_relay", "store.compress",
+	"peer.listen",
+	"peer.advertise",
+	"peer.network",
+	"peer.name",
+	"peer.tags",
+	"peer.remember",
+	"peer.state_dir",
+	"overlay.max_candidates",
+	"gossip.max_runs",
+	"store.persist",
+	"security.sign",
+	"security.require_signed",
+	"control.clients",
+	"peer.relay",
+	"store.use_relay",
+	"store.compress",
 	NULL,
 };
 

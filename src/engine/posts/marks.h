@@ -12,7 +12,8 @@
 void marks_open(const char *folder, long long most, struct log *log);
 void marks_close(void);
 /* Fills in the mark of m->run, with zeros if it has none. Returns NULL, or the
- * reason for a failure. It fails for as long as a noted mark cannot be saved. */
+ * reason for a failure. It fails for as long as a noted mark cannot be saved.
+ */
 const char *marks_read(struct post_mark *m);
 void marks_note(struct post_mark m);
 /* Saves the noted marks with one sync. After a failure they stay noted. */

@@ -20,7 +20,8 @@ static void *send_notices(void *unused)
 	mutex_lock(&mu);
 	while (is_running) {
 		wake_ms = INT64_MAX;
-		for (struct pending_answer *p = answers; p != NULL; p = p->next) {
+		for (struct pending_answer *p = answers; p != NULL;
+		     p = p->next) {
 			if (p->notice_ms <= clock_ms()) {
 				talk_post(p->talk, &notice);
 				p->notice_ms = INT64_MAX;
@@ -40,7 +41,8 @@ void pending_add(struct pending_answer *p)
 	DL_APPEND(answers, p);
 	if (!is_running) {
 		cond_init(&changed);
-		is_running = thread_start(&thread, send_notices, NULL, "pending") == ERR_OK;
+		is_running = thread_start(&thread, send_notices, NULL,
+					  "pending") == ERR_OK;
 	} else if (p->notice_ms < wake_ms) {
 		cond_broadcast(&changed);
 	}

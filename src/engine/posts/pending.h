@@ -1,5 +1,6 @@
-/* Tells a sender that its batch has arrived, if the answer takes long. Otherwise
- * it would give up the connection, and with it its turn and the answer. */
+/* Tells a sender that its batch has arrived, if the answer takes long.
+ * Otherwise it would give up the connection, and with it its turn and the
+ * answer. */
 #ifndef POSTS_PENDING_H
 #define POSTS_PENDING_H
 

@@ -14,7 +14,7 @@
 #define RELIST_MIN_MS 3500 /* between searches for a lost member */
 #define RELIST_MAX_MS 60000
 #define RATE_MIN_MS 1000 /* over a shorter time, a burst passes for a rate */
-#define MOVE_MS 500 /* a change of address looks like an absence (R28) */
+#define MOVE_MS 500      /* a change of address looks like an absence (R28) */
 
 void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
 		int64_t spent_ms)

@@ -13,7 +13,9 @@
 #define CONNECT_MS 300 /* for an address that no member is linked to */
 #define LINKED_MS 1000 /* for the others */
 #define ABSENT_MS 4000 /* for all absent machines, with CENSUS_SEARCH */
-#define CONFIRMED_MS 3600000 /* between searches, while the list is the same */
+#define CONFIRMED_MS                                            \
+	3600000 /* between searches, while the list is the same \
+		 */
 #define PROBES_AT_ONCE 128
 #define PROBES_MAX 65536
 #define NAMES_SHOWN 10
@@ -31,7 +33,7 @@ struct census {
 	enum census_depth depth;
 	int64_t start_ms;
 	struct record local; /* the local daemon's total, which names its run */
-	bool certain; /* as in the snapshot */
+	bool certain;        /* as in the snapshot */
 	bool crawls;
 	bool patient;  /* it uses the configured timeouts */
 	bool slow;     /* a member's neighbor has not answered in time */
@@ -125,7 +127,8 @@ static int64_t patience_ms(const struct census *c, const struct probe *p)
 	if ((c->depth == CENSUS_SINGLE || c->patient) &&
 	    !(p->absent && c->certain))
 		return c->dial_ms;
-	/* A lost packet matters only if the seeds cannot confirm the absence. */
+	/* A lost packet matters only if the seeds cannot confirm the absence.
+	 */
 	return (p->linked ? LINKED_MS : CONNECT_MS) +
 	       (c->certain ? distance_ms(1) : distance_connect_ms(2));
 }
@@ -135,10 +138,15 @@ static void run_probe(struct job *job, struct waker *w, bool stopped)
 	struct probe *p = (void *)job;
 	const struct census *c = p->census;
 	struct message look = { .type = MSG_LOOK }, reply;
-	struct dialing d = { &c->greeting, &p->addr, w, patience_ms(c, p),
-			     .any_key = true, .any_member = true,
+	struct dialing d = { &c->greeting,
+			     &p->addr,
+			     w,
+			     patience_ms(c, p),
+			     .any_key = true,
+			     .any_member = true,
 			     .unlisted = p->absent != NULL && !p->linked,
-			     .request = &look, .reply = &reply };
+			     .request = &look,
+			     .reply = &reply };
 	struct talk t;
 
 	p->error =
@@ -325,7 +333,8 @@ static void add_suspects(const struct census *c, struct buf *targets)
 		const struct member_record *m = &all.v[i];
 		const struct member_record *machine = find_machine(c, m);
 
-		if (targets->len > 0 && machines_total_is_from(&c->local, &m->id))
+		if (targets->len > 0 &&
+		    machines_total_is_from(&c->local, &m->id))
 			buf_add(targets, m, sizeof *m); /* for its neighbors */
 		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
 					snapshot_by_address(m, machine) == 0))

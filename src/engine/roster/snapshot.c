@@ -50,7 +50,8 @@ static enum err await_list(struct watch *w, const struct snapshot_options *o)
 	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING) {
 		if (o->cancelled != NULL && o->cancelled(o->ctx))
 			return ERR_STOPPED;
-		if (o->deadline_ms != 0 && clock_ms() - far_ms(o) >= o->deadline_ms)
+		if (o->deadline_ms != 0 &&
+		    clock_ms() - far_ms(o) >= o->deadline_ms)
 			return ERR_OK;
 	}
 	return state == WATCH_READY || o->deadline_ms != 0 ? ERR_OK
@@ -166,7 +167,7 @@ bool snapshot_find_named(const struct snapshot *c, const char *name,
 }
 
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
-		  struct buf *out)
+		    struct buf *out)
 {
 	const struct member_record *m = snapshot_find(c, who);
 	struct about about;

@@ -13,7 +13,7 @@ struct snapshot_cache {
 	uint64_t edition; /* see watch_edition; 0: do not reuse it */
 	/* Until then a census trusts the list without probing; 0: not at all */
 	int64_t confirmed_until_ms;
-	bool patient;     /* a census waits for the seeds without a deadline */
+	bool patient; /* a census waits for the seeds without a deadline */
 };
 
 struct snapshot_options {
@@ -25,7 +25,7 @@ struct snapshot_options {
 	/* Then return a partial list; 0: none. Distant seeds get longer. */
 	int64_t deadline_ms;
 	const int64_t *wait_ms; /* but at most this much longer; or NULL */
-	bool quiet;          /* no warnings about seeds */
+	bool quiet;             /* no warnings about seeds */
 	struct snapshot_cache *cache; /* or NULL */
 	/* Members without its name or address may be missing; or NULL. */
 	const struct member_record *only;
@@ -37,14 +37,14 @@ struct snapshot {
 	size_t absent;     /* absent machines after the members; see census.h */
 	const char *doubt; /* why members may be missing; or NULL */
 	bool searched;     /* a census has searched, making up for that */
-	bool certain;    /* at least half of the seeds gave a complete list */
+	bool certain;      /* at least half of the seeds gave a complete list */
 };
 
 /* Blocks until enough seeds have answered, or all have timed out. After an
  * error *out is empty. ERR_NOT_FOUND: no seed answers; ERR_STOPPED, ERR_NOMEM,
  * ERR_SYSTEM. */
 enum err MUST_CHECK snapshot_take(struct snapshot *out,
-				const struct snapshot_options *o);
+				  const struct snapshot_options *o);
 void snapshot_free(struct snapshot *c);
 const char *snapshot_error(enum err e);
 /* Orders two struct member_record, for qsort and bsearch. */
@@ -69,7 +69,7 @@ bool snapshot_find_named(const struct snapshot *c, const char *name,
 /* Appends the name of the member at that address, and its tags if wanted, each
  * after two spaces. Nothing if it has none, or if c is NULL. */
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
-		  struct buf *out);
+		    struct buf *out);
 /* Appends a line for each member and absent machine. */
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
 /* Appends them as a JSON array, from index `from` on. */

@@ -28,7 +28,7 @@ struct source {
 	struct waker waker;
 	struct talk talk;
 	bool connected, tried;
-	bool incomplete; /* according to its last answer */
+	bool incomplete;  /* according to its last answer */
 	uint64_t edition; /* likewise, or 0; guarded by watch.mu */
 	unsigned recovery_polls;
 	enum err trouble; /* the last one that was logged */
@@ -78,9 +78,10 @@ static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 				    struct identity *found)
 {
 	struct message reply;
-	struct dialing d = { &c->watch->to_peers, &c->id.addr, waker,
-			     check_ms(c->watch), .any_member = true,
-			     .reply = &reply };
+	struct dialing d = {
+		&c->watch->to_peers, &c->id.addr,        waker,
+		check_ms(c->watch),  .any_member = true, .reply = &reply
+	};
 	struct talk t;
 	enum err e = dial_open(&t, &d);
 
@@ -196,9 +197,9 @@ static enum err catch_up(struct source *s, int64_t *pause_ms)
 		question.get_peer_list = roster_question(w->roster, s->number);
 		mutex_unlock(&w->mu);
 		if (w->options.edition_only)
-			question.get_peer_list = (struct msg_get_peer_list){
-				.has_since = true, .since = SEQ_MAX
-			};
+			question.get_peer_list =
+				(struct msg_get_peer_list){ .has_since = true,
+							    .since = SEQ_MAX };
 		e = ask_seed(s, &question, &reply);
 		if (e != ERR_OK)
 			break;
@@ -287,7 +288,8 @@ static void *follow_seed(void *arg)
 	} while (waker_sleep(&s->waker, clock_ms() + pause_ms) != ERR_STOPPED);
 	/* A distant seed that was not awaited may just have lost a packet. */
 	if (!s->tried && s->watch->enough_ms != INT64_MAX &&
-	    clock_ms() >= s->watch->started_ms + distance_connect_ms(TALK_ROUNDS))
+	    clock_ms() >=
+		    s->watch->started_ms + distance_connect_ms(TALK_ROUNDS))
 		log_trouble(s, ERR_TIMEOUT);
 	if (s->connected)
 		talk_close(&s->talk);

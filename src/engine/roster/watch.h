@@ -1,6 +1,6 @@
-/* Keeps a roster (core/registry/roster.h) current: a thread and a connection for each
- * seed, and a pool for dials. It needs no running peer. One thread calls these
- * functions.
+/* Keeps a roster (core/registry/roster.h) current: a thread and a connection
+ * for each seed, and a pool for dials. It needs no running peer. One thread
+ * calls these functions.
  */
 #ifndef ROSTER_WATCH_H
 #define ROSTER_WATCH_H
@@ -9,13 +9,13 @@
 #include "io/transport/keys.h"
 
 struct watch_options {
-	struct keys *keys;     /* NULL: none */
-	struct log *log;       /* NULL: warnings go to stderr */
+	struct keys *keys; /* NULL: none */
+	struct log *log;   /* NULL: warnings go to stderr */
 	/* Called under watch.mu, so it may only queue; or NULL. */
 	roster_taker *changed;
 	void *ctx;
-	bool current; /* as in roster_host */
-	bool quiet; /* no warnings about seeds */
+	bool current;      /* as in roster_host */
+	bool quiet;        /* no warnings about seeds */
 	bool edition_only; /* it reads no members; see watch_edition */
 	const struct member_record *only; /* as in roster_host */
 };

@@ -52,8 +52,7 @@ static void wake_watches(struct values *v, const struct value_table *t,
 	struct value_watch *w, *next;
 
 	mutex_lock(&v->mu);
-	DL_FOREACH_SAFE(v->watches, w, next)
-	{
+	DL_FOREACH_SAFE (v->watches, w, next) {
 		if (all || w->filter == NULL || (t != NULL && has_work(w, t))) {
 			remove_locked(v, w);
 			w->wake(w->ctx);

@@ -11,7 +11,7 @@
 
 /* The parts of a program's configuration that it has to leave to a daemon. */
 struct reserved {
-	bool marked; /* a daemon runs here, or once did */
+	bool marked;  /* a daemon runs here, or once did */
 	bool durable; /* one with a state_dir */
 	bool port, http, state_dir, name, tags;
 	/* A setting of the program that no daemon here shares, or "". */

@@ -9,9 +9,9 @@
 
 #define SONAME "libmicrohttpd.so.12"
 
-#define RESOLVE(name)                                                          \
-	mhd.name = (__typeof__(mhd.name))dlsym(library, "MHD_" #name);         \
-	if (mhd.name == NULL)                                                  \
+#define RESOLVE(name)                                                  \
+	mhd.name = (__typeof__(mhd.name))dlsym(library, "MHD_" #name); \
+	if (mhd.name == NULL)                                          \
 		return dlerror();
 
 struct mhd_functions mhd;

@@ -11,7 +11,8 @@ static enum err advance(const struct addr *to, int *fd)
 {
 	if (*fd >= 0)
 		return sock_await_connect(*fd, 0);
-	return sock_open(to, fd) == ERR_OK ? sock_connect(*fd, to, 0) : ERR_SYSTEM;
+	return sock_open(to, fd) == ERR_OK ? sock_connect(*fd, to, 0)
+					   : ERR_SYSTEM;
 }
 
 struct addr family_test(const char *host, const struct addr *slow, int fd,
@@ -29,10 +30,12 @@ struct addr family_test(const char *host, const struct addr *slow, int fd,
 		fds[i] = -1;
 	while (same > 0 && same < n && winner == n && failed < n &&
 	       clock_ms() < deadline_ms && (w == NULL || !waker_stopped(w))) {
-		size_t open = failed >= same || clock_ms() >= lead_ms ? n : same;
+		size_t open =
+			failed >= same || clock_ms() >= lead_ms ? n : same;
 
 		for (size_t i = 0; i < open && winner == n; i++) {
-			enum err e = ended[i] ? ERR_TIMEOUT : advance(&v[i], &fds[i]);
+			enum err e = ended[i] ? ERR_TIMEOUT
+					      : advance(&v[i], &fds[i]);
 
 			winner = e == ERR_OK ? i : n;
 			failed += e != ERR_TIMEOUT;

@@ -8,7 +8,8 @@
 #define DROPINS_MAX 100
 
 struct dropins {
-	/* If set, it must accept the folder and each file before they are read. */
+	/* If set, it must accept the folder and each file before they are read.
+	 */
 	bool (*is_trusted)(const char *path);
 	struct buf folder, paths[DROPINS_MAX], texts[DROPINS_MAX];
 	size_t count;

@@ -14,7 +14,8 @@ enum err MUST_CHECK files_read_all(int fd, size_t max, struct buf *out);
 enum err MUST_CHECK files_read_path(const char *path, size_t max,
 				    struct buf *out);
 void files_close(int fd); /* -1 is fine; keeps errno */
-/* Returns when the file was created, in ms since 1970, or 0 if that is unknown. */
+/* Returns when the file was created, in ms since 1970, or 0 if that is unknown.
+ */
 uint64_t files_created_ms(const char *path);
 /* "PATH: what is wrong". Returns ERR_SYSTEM. */
 enum err files_explain(struct buf *why, const char *path, const char *what);

@@ -17,7 +17,8 @@ struct user_text {
 /* Looks up the name of the effective user, which may be slow. Gives the number
  * if there is no plain name. For root under sudo, it is "root,sudo=NAME". */
 void user_name_look_up(char out[USER_NAME_MAX + 1]);
-/* Returns whether the client of a Unix socket is root or this process's user. */
+/* Returns whether the client of a Unix socket is root or this process's user.
+ */
 bool user_is_owner(int fd);
 /* Returns the log's text for the name that the client states; empty if that is
  * no plain word. */

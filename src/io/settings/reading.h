@@ -35,10 +35,10 @@ struct reading {
 	uint64_t given;  /* a mask of options */
 	char **operands; /* without the task's word and its option's value */
 	int operand_count;
-	bool upload_first; /* that word precedes --applied */
+	bool upload_first;          /* that word precedes --applied */
 	const struct task *by_word; /* the task given as a word, or NULL */
-	bool full_help;          /* --help rather than -h */
-	const char *after[ROWS]; /* the operand directly after each option */
+	bool full_help;             /* --help rather than -h */
+	const char *after[ROWS];    /* the operand directly after each option */
 	const struct row *lacks_value; /* the line ends before its value */
 	int wrong_count;               /* of the options that getopt rejected */
 	int wrong_code, wrong_option;  /* its result and optopt for the first */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define NEAR_MS 10     /* the fixed limits allow for shorter round trips */
+#define NEAR_MS 10      /* the fixed limits allow for shorter round trips */
 #define LONGEST_MS 2000 /* more is a queue, not a distance */
 #define LOST_SYN_MS 1000
 #define REPLIES 4 /* that count for each seed; a request has two */

@@ -6,9 +6,9 @@
 #include "base/keyring.h"
 #include "config/config.h"
 
-/* Appends the seed's notice, unverified, if its serial is above `after`. Appends
- * nothing otherwise, or after an error. ERR_KEY: the seed closed the handshake.
- * ERR_RANGE: it has answered, and its serial is below `after`.
+/* Appends the seed's notice, unverified, if its serial is above `after`.
+ * Appends nothing otherwise, or after an error. ERR_KEY: the seed closed the
+ * handshake. ERR_RANGE: it has answered, and its serial is below `after`.
  * timeout_ms is time without progress, and starts after the name is resolved.
  * The content gets NOTICE_GAP_MS instead. `announce` may be NULL, and is called
  * before the content is read. */

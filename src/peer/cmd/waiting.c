@@ -37,7 +37,8 @@ void waiting_announce(const void *ctx)
 	if (!isatty(STDERR_FILENO) && marker_check(&profile, &o->config).marked)
 		return;
 	if (places_is_system(path))
-		buf_fmt(&how, "sudo systemctl start %s@any", path_name(program));
+		buf_fmt(&how, "sudo systemctl start %s@any",
+			path_name(program));
 	else
 		waiting_add_command(&how, o);
 	buf_visible(&shown, how.data, how.len);

@@ -26,7 +26,8 @@ static void *ask(void *question)
 	return NULL;
 }
 
-/* Returns whether seed i of c runs on this machine, in a network with others. */
+/* Returns whether seed i of c runs on this machine, in a network with others.
+ */
 static bool is_ours(const struct plan *p, const struct config *c, size_t i)
 {
 	size_t k = config_seed_place(&p->config, &c->seeds[i]);
@@ -91,8 +92,8 @@ static bool is_revoked(const struct plan *p, const struct member_key *key)
 	return revoked;
 }
 
-/* Returns whether a key is in use. One seed that accepts it is no proof, because
- * an excluded seed keeps the old key. */
+/* Returns whether a key is in use. One seed that accepts it is no proof,
+ * because an excluded seed keeps the old key. */
 static bool is_in_use(struct votes v)
 {
 	return v.accepted > 0 && v.accepted >= v.refused;
@@ -128,7 +129,8 @@ bool key_check(struct plan *p)
 	if (verdict == KEY_OUTDATED)
 		buf_fmt(&p->why,
 			"the join file is outdated: the network no longer "
-			"accepts its key; the current one is /etc/seedpeer/join "
+			"accepts its key; the current one is "
+			"/etc/seedpeer/join "
 			"on the machine that ran init (after a rotation by "
 			"hand, repeat init)%s",
 			f.revoked ? "" : OR_FILTER);
@@ -139,9 +141,9 @@ bool key_check(struct plan *p)
 			"away",
 			p->key_path);
 	else if (f.file.refused > 0)
-		buf_str(&p->warnings, "Warning: some seeds refuse this key; "
-				      "the join file may be outdated" OR_FILTER
-				      ".\n");
+		buf_str(&p->warnings,
+			"Warning: some seeds refuse this key; "
+			"the join file may be outdated" OR_FILTER ".\n");
 	else if (f.file.strangers > 0)
 		buf_fmt(&p->warnings, "Warning: %s in the place of a seed.\n",
 			err_text(ERR_NO_SEED));

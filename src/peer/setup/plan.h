@@ -13,7 +13,7 @@
 struct plan {
 	const struct options *options;
 	struct config config;
-	struct dropins dropins; /* are part of `config` and `before` */
+	struct dropins dropins;         /* are part of `config` and `before` */
 	struct keyring keys, join_keys; /* to be used; of the join file */
 	bool system; /* systemd services, instead of a user's own files */
 	uid_t uid;   /* the owner of the key, or -1 */
@@ -23,16 +23,16 @@ struct plan {
 	bool new_config, new_key;
 	bool replaces_key; /* join --update overwrites an outdated one */
 	bool peer_has_key; /* a running peer has loaded the written one */
-	bool new_seeds; /* --update changes [seeds] of an existing file */
+	bool new_seeds;    /* --update changes [seeds] of an existing file */
 	struct config
 		before; /* as that file has it; no seeds if there is none */
-	bool dropped[CONFIG_SEEDS_MAX];  /* local seeds to be removed */
-	bool portless[CONFIG_SEEDS_MAX]; /* --init got only their host */
-	struct buf warnings;            /* a line each */
+	bool dropped[CONFIG_SEEDS_MAX];      /* local seeds to be removed */
+	bool portless[CONFIG_SEEDS_MAX];     /* --init got only their host */
+	struct buf warnings;                 /* a line each */
 	struct buf config_text, sample_text; /* the new and the replaced one */
 	bool local[CONFIG_SEEDS_MAX];        /* the seeds on this machine */
 	struct addr foreign[CONFIG_SEEDS_MAX]; /* see translated_address */
-	bool loopback;                       /* no other machine can join */
+	bool loopback;                         /* no other machine can join */
 	struct buf why;
 };
 

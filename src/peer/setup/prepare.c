@@ -148,7 +148,8 @@ static bool parse_config(struct plan *p, const struct buf *text,
 	return true;
 }
 
-/* Applies the drop-ins to the planned file, and fails if they defeat the plan. */
+/* Applies the drop-ins to the planned file, and fails if they defeat the plan.
+ */
 static bool keeps_plan(struct plan *p, const struct config *wanted)
 {
 	const struct config *c = &p->config;
@@ -163,7 +164,8 @@ static bool keeps_plan(struct plan *p, const struct config *wanted)
 		(!p->new_config || p->options->setup_listen == NULL ||
 		 strcmp(c->peer.listen, wanted->peer.listen) == 0)) ||
 	       fail(p, p->dropins.folder.data,
-		    "a file there overrides the seeds, key_file, tags or listen "
+		    "a file there overrides the seeds, key_file, tags or "
+		    "listen "
 		    "of this command; remove that setting");
 }
 
@@ -225,7 +227,8 @@ static bool check_existing(struct plan *p)
 	if (!list_has_all(old.peer.about.tags, p->options->tags))
 		return fail(p,
 			    dropins_find(&p->dropins, path, &p->sample_text,
-					 "peer.tags").path,
+					 "peer.tags")
+				    .path,
 			    "already configured without these tags; edit "
 			    "[peer] tags there, and restart the daemon");
 	p->before = old;

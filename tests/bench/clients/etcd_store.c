@@ -185,7 +185,8 @@ static bool read_frame(struct connection *c)
 	size = (size_t)head[0] << 16 | (size_t)head[1] << 8 | head[2];
 	if (size > sizeof body || fread(body, 1, size, c->in) != size)
 		errx(1, "a frame is damaged");
-	/* A reset with the code 0 may follow a complete reply (RFC 9113, 8.1). */
+	/* A reset with the code 0 may follow a complete reply (RFC 9113, 8.1).
+	 */
 	if (head[3] == RESET && size == 4 && body[3] != 0)
 		errx(1, "etcd reset the call with the code %d", body[3]);
 	if (head[3] == DATA)

@@ -85,13 +85,13 @@ TEST(patterns_overlap_if_a_key_can_match_both)
 		const char *a, *b;
 		bool overlap;
 	} rows[] = {
-		{ "a.b", "a.b", true },   { "a.b", "a.bc", false },
-		{ "a.>", "a", false },    { "a>", "a", true },
-		{ "a.>", "b.>", false },  { "a.>", "*.b", true },
+		{ "a.b", "a.b", true },    { "a.b", "a.bc", false },
+		{ "a.>", "a", false },     { "a>", "a", true },
+		{ "a.>", "b.>", false },   { "a.>", "*.b", true },
 		{ "a.*", "a.b.c", false }, { "a.*", "a.b.>", false },
-		{ "*.b", "app/>", true }, { "app/>", "ap>", true },
+		{ "*.b", "app/>", true },  { "app/>", "ap>", true },
 		{ "app/>", "app", false }, { "*.a", "*.b", false },
-		{ ">", "*.a", true },     { "*", "a.>", false },
+		{ ">", "*.a", true },      { "*", "a.>", false },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {

@@ -11,7 +11,8 @@ TEST(a_reply_is_judged_against_the_shortest_round_trip)
 		const char *what;
 		int64_t least_ms, rtt_ms;
 		bool calibrated, repeated;
-		/* Expected; a pause of 0 means that the reply counts as idle. */
+		/* Expected; a pause of 0 means that the reply counts as idle.
+		 */
 		bool delayed;
 		int64_t pause_ms, new_least_ms;
 	} cases[] = {
@@ -19,7 +20,8 @@ TEST(a_reply_is_judged_against_the_shortest_round_trip)
 		{ "a shorter one", 400, 300, true, false, false, 0, 300 },
 		{ "the most jitter", 400, 530, true, false, false, 0, 400 },
 		{ "a short queue", 400, 531, true, false, false, 2124, 400 },
-		{ "the probe's limit", 400, 600, true, false, false, 2400, 400 },
+		{ "the probe's limit", 400, 600, true, false, false, 2400,
+		  400 },
 		{ "a full uplink", 400, 601, true, false, true, 2404, 400 },
 		{ "a long queue", 400, 9000, true, false, true, 4000, 400 },
 		{ "near, under load", 200, 200, false, false, false, 0, 200 },
@@ -30,7 +32,8 @@ TEST(a_reply_is_judged_against_the_shortest_round_trip)
 	for (size_t i = 0; i < COUNT_OF(cases); i++) {
 		struct uplink u = { .least_ms = cases[i].least_ms,
 				    .calibrated = cases[i].calibrated,
-				    .delayed_ms = cases[i].repeated ? SENT : 0 };
+				    .delayed_ms =
+					    cases[i].repeated ? SENT : 0 };
 		int64_t now_ms = SENT + cases[i].rtt_ms;
 		bool idle = cases[i].pause_ms == 0;
 

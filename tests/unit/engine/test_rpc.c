@@ -75,7 +75,8 @@ TEST(a_call_that_could_mean_something_else_is_refused)
 		{ TWO_LINES "\nlines=yes\ntimes=9,1:5", "times must" },
 		{ TWO_LINES "\nlines=yes\ntimes=9,3:5", "times must" },
 		{ TWO_LINES "\nlines=yes\ntimes=9,2:x", "times must" },
-		{ "post\n1\n\nname=n\nmachine=m\nlines=yes\ntimes=", "times must" },
+		{ "post\n1\n\nname=n\nmachine=m\nlines=yes\ntimes=",
+		  "times must" },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
@@ -322,7 +323,8 @@ TEST(the_data_of_a_query_cannot_pose_as_a_header)
 	struct buf b = { 0 };
 
 	http_message_add_query(
-		&b, "price", "192.0.2.7:1", "", (struct http_time){ 1500, true },
+		&b, "price", "192.0.2.7:1", "",
+		(struct http_time){ 1500, true },
 		(struct bytes){ (const uint8_t *)data, strlen(data) });
 	assert_int_equal(http_message_parse(b.data, b.len, &m), ERR_OK);
 	assert_true(is_same_word("192.0.2.7:1", m.from.at, m.from.n));

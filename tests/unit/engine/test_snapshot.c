@@ -67,10 +67,9 @@ enum err __wrap_dial_open(struct talk *t, struct dialing *d)
 	probes++;
 	if (d->to->port != 1)
 		return ERR_REFUSED;
-	*d->reply = (struct message){
-		MSG_VIEW,
-		.view = { .id = peer(1), .about = "off", .no_daemon = true }
-	};
+	*d->reply = (struct message){ MSG_VIEW, .view = { .id = peer(1),
+							  .about = "off",
+							  .no_daemon = true } };
 	return ERR_OK;
 }
 

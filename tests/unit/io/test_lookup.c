@@ -379,7 +379,8 @@ TEST(a_restart_tries_the_new_address_again)
 {
 	put("o@seed", HEAD "127.0.0.1\n");
 	assert_int_equal(find_as("o", "2"), 2);
-	assert_false(note(&(struct config_seed){ .host = "o" }, 2, ERR_REFUSED));
+	assert_false(
+		note(&(struct config_seed){ .host = "o" }, 2, ERR_REFUSED));
 	assert_int_equal(unlink(path_of("o@seed")), 0);
 	assert_int_equal(find_as("o", "2"), 1);
 	assert_file("o@seed", HEAD "127.0.0.1\n"); /* a lost file is restored */

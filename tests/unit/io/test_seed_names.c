@@ -176,22 +176,26 @@ TEST(the_family_that_has_worked_is_kept_until_a_switch)
 		const struct addr *who;
 		bool switched;
 		int family;
-	} rows[] = { { &v4, false, ADDR_V6 }, { &v4, true, ADDR_V4 },
-		     { &v6, false, ADDR_V4 }, { &v6, true, ADDR_V6 } };
+	} rows[] = { { &v4, false, ADDR_V6 },
+		     { &v4, true, ADDR_V4 },
+		     { &v6, false, ADDR_V4 },
+		     { &v6, true, ADDR_V6 } };
 	size_t n, count;
 
 	answer = "61";
 	assert_ok(seed_names_look_up(&seed, &none, NULL, v, &n, &count));
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		lookup_confirm(seed.host, rows[i].who, rows[i].switched);
-		assert_ok(seed_names_look_up(&seed, &none, NULL, v, &n, &count));
+		assert_ok(
+			seed_names_look_up(&seed, &none, NULL, v, &n, &count));
 		assert_int_equal(v[0].family, rows[i].family);
 	}
 }
 
 TEST(only_the_other_family_is_the_result_of_a_test)
 {
-	struct addr bound, slow = local_addr(ADDR_V6), v[SOCK_RESOLVE_MAX], found;
+	struct addr bound, slow = local_addr(ADDR_V6), v[SOCK_RESOLVE_MAX],
+			   found;
 	int listener = listen_local(ADDR_V4, &bound);
 	size_t n, fds = fd_count();
 
@@ -208,7 +212,9 @@ TEST(only_the_other_family_is_the_result_of_a_test)
 
 TEST(an_answer_in_doubt_removes_no_entry)
 {
-	const struct config_seed seed = { .host = "doubt.example", .nth = 1, .of = 2 };
+	const struct config_seed seed = { .host = "doubt.example",
+					  .nth = 1,
+					  .of = 2 };
 	const struct addr first = local_addr(ADDR_V4);
 	size_t count;
 
@@ -255,11 +261,11 @@ TEST(a_seed_has_left_an_address_once_its_name_leads_to_a_seed_elsewhere)
 		bool authenticates; /* at the first address of the answer */
 		bool has_left;      /* 127.0.0.1 */
 	} steps[] = {
-		{ "2", false, false }, { "1", true, false },
-		{ "2", false, false }, { "", false, false },
-		{ "21", true, false }, { "23457890", true, false },
-		{ "2", true, true },   { "", false, true },
-		{ "1", false, false }, { "2", false, true },
+		{ "2", false, false },      { "1", true, false },
+		{ "2", false, false },      { "", false, false },
+		{ "21", true, false },      { "23457890", true, false },
+		{ "2", true, true },        { "", false, true },
+		{ "1", false, false },      { "2", false, true },
 		{ "23456789", true, true }, /* seven of its family */
 	};
 	struct config_seed seed = { .host = "moving.example",

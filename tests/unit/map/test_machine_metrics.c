@@ -56,7 +56,8 @@ static bool has(enum member_state state, const struct answer *a,
 
 TEST(an_unknown_figure_has_no_sample)
 {
-	const struct answer old = { .reply.view = { .about = "a", .count = 3 } };
+	const struct answer old = { .reply.view = { .about = "a",
+						    .count = 3 } };
 
 	assert_true(has(MEMBER_REPORTED, NULL, "machine_info{"));
 	assert_false(has(MEMBER_REPORTED, NULL, "machine_absent{"));
@@ -82,7 +83,8 @@ TEST(another_program_at_the_address_does_not_answer_for_the_machine)
 
 TEST(the_clock_offset_has_a_sign_and_omits_the_travel_time)
 {
-	const struct answer a = { .reply.view = { .about = "a", .time_ms = 8000 },
+	const struct answer a = { .reply.view = { .about = "a",
+						  .time_ms = 8000 },
 				  .rtt_us = 4000000,
 				  .wall_ms = 100000 };
 
@@ -99,7 +101,8 @@ TEST(the_vitals_keep_their_order)
 	assert_string_equal(
 		buf_said(&b),
 		"disk_size_bytes disk_free_bytes files_missing "
-		"failing_message_hook failing_queries journal_up values_file_up "
+		"failing_message_hook failing_queries journal_up "
+		"values_file_up "
 		"values_complete values_full unknown_values hooks_failed "
 		"member_hook_failed messages_unacknowledged messages_lost "
 		"queries queries_failed relay_lines quota_of_files_percent "

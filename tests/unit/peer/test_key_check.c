@@ -16,16 +16,24 @@ TEST(what_join_does_with_a_key)
 		{ { .file = { 3, 0, 0 }, .foreign = true }, KEY_DIFFERS },
 		{ { .file = { 0, 3, 0 }, .foreign = true }, KEY_OUTDATED },
 		/* With --update: file, own, foreign, revoked, replaces. */
-		{ { { 1, 0, 0 }, { 0, 0, 0 }, true, false, true }, KEY_REPLACES },
-		{ { { 1, 1, 0 }, { 1, 2, 0 }, true, false, true }, KEY_REPLACES },
-		{ { { 0, 0, 0 }, { 0, 3, 0 }, true, false, true }, KEY_DIFFERS },
-		{ { { 1, 2, 0 }, { 0, 0, 0 }, true, false, true }, KEY_DIFFERS },
-		{ { { 1, 1, 0 }, { 1, 1, 0 }, true, false, true }, KEY_DIFFERS },
-		{ { { 3, 0, 0 }, { 1, 0, 0 }, true, false, true }, KEY_DIFFERS },
-		{ { { 3, 0, 0 }, { 0, 0, 0 }, true, true, true }, KEY_OUTDATED },
+		{ { { 1, 0, 0 }, { 0, 0, 0 }, true, false, true },
+		  KEY_REPLACES },
+		{ { { 1, 1, 0 }, { 1, 2, 0 }, true, false, true },
+		  KEY_REPLACES },
+		{ { { 0, 0, 0 }, { 0, 3, 0 }, true, false, true },
+		  KEY_DIFFERS },
+		{ { { 1, 2, 0 }, { 0, 0, 0 }, true, false, true },
+		  KEY_DIFFERS },
+		{ { { 1, 1, 0 }, { 1, 1, 0 }, true, false, true },
+		  KEY_DIFFERS },
+		{ { { 3, 0, 0 }, { 1, 0, 0 }, true, false, true },
+		  KEY_DIFFERS },
+		{ { { 3, 0, 0 }, { 0, 0, 0 }, true, true, true },
+		  KEY_OUTDATED },
 		/* The file's key is the machine's second one. */
 		{ { { 3, 0, 0 }, { 3, 0, 0 }, false, false, true }, KEY_FITS },
-		{ { { 3, 0, 0 }, { 0, 3, 0 }, false, false, true }, KEY_REPLACES },
+		{ { { 3, 0, 0 }, { 0, 3, 0 }, false, false, true },
+		  KEY_REPLACES },
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)

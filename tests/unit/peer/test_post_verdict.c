@@ -21,8 +21,9 @@ TEST(the_status_of_post_says_whether_to_post_again)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		assert_int_equal(post_verdict(rows[i][0], rows[i][1], rows[i][2]),
-				 rows[i][3]);
+		assert_int_equal(
+			post_verdict(rows[i][0], rows[i][1], rows[i][2]),
+			rows[i][3]);
 }
 
 TEST(an_old_daemon_is_told_from_a_refusal)
@@ -30,7 +31,8 @@ TEST(an_old_daemon_is_told_from_a_refusal)
 	char call[] = "later\n1\n";
 	struct rpc_request q;
 
-	assert_true(rpc_is_unknown_call(RPC_INVALID, rpc_request_parse(call, &q)));
+	assert_true(
+		rpc_is_unknown_call(RPC_INVALID, rpc_request_parse(call, &q)));
 	assert_true(rpc_is_unknown_call(2, "unknown command"));
 	assert_false(rpc_is_unknown_call(1, "out of memory\n"));
 	assert_false(rpc_is_unknown_call(RPC_INVALID, RPC_POST_USAGE));

@@ -17,7 +17,7 @@ struct sent {
 /* The bytes read from a connection: consecutive frames. */
 struct stream {
 	struct buf bytes;
-	size_t at; /* the next one */
+	size_t at;      /* the next one */
 	int64_t ttl_ms; /* of those that are put */
 };
 

@@ -103,10 +103,14 @@ TEST(a_changed_or_shortened_list_is_no_index)
 TEST(only_keys_of_the_exact_shape_are_parts)
 {
 	static const char *const others[] = {
-		"file~m/@part/notes.txt",     "file~m/@part/-" HEX "-0",
-		"file~m/@part/a-" HEX "-10",  "file~m/@part/a-" HEX "0-0",
-		"file~m/@part/a.b-" HEX "-0", "file~m/part/a-" HEX "-0",
-		"file~m/@part/a-0123-0",      "",
+		"file~m/@part/notes.txt",
+		"file~m/@part/-" HEX "-0",
+		"file~m/@part/a-" HEX "-10",
+		"file~m/@part/a-" HEX "0-0",
+		"file~m/@part/a.b-" HEX "-0",
+		"file~m/part/a-" HEX "-0",
+		"file~m/@part/a-0123-0",
+		"",
 		"file~m/@part/" HEX "123456789-" HEX "-0",
 	};
 

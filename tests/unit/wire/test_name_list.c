@@ -5,7 +5,8 @@
 #define A "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 #define B "aAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 #define C "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAE="
-#define LONGEST "123456789012345678901234567890123456789012345678901234567890123"
+#define LONGEST \
+	"123456789012345678901234567890123456789012345678901234567890123"
 #define BYTES(text) text, sizeof(text) - 1
 
 TEST(a_name_needs_a_key_of_its_own_lines)
@@ -17,14 +18,15 @@ TEST(a_name_needs_a_key_of_its_own_lines)
 		{ "office", A, NAME_PROVEN },   { "OFFICE", A, NAME_PROVEN },
 		{ "office", B, NAME_UNPROVEN }, { "office", "", NAME_UNPROVEN },
 		{ "an", A, NAME_PROVEN },       { "an", B, NAME_PROVEN },
-		{ "c0", A, NAME_OPEN }, /* it has the hash of "an" */
+		{ "c0", A, NAME_OPEN },   /* it has the hash of "an" */
 		{ "till", A, NAME_OPEN }, /* in the bucket of "till22" */
-		{ "office", C, NAME_UNPROVEN },
-		{ "offic", A, NAME_OPEN },      { "office2", A, NAME_OPEN },
-		{ "", "", NAME_OPEN },          { LONGEST, B, NAME_PROVEN },
+		{ "office", C, NAME_UNPROVEN }, { "offic", A, NAME_OPEN },
+		{ "office2", A, NAME_OPEN },    { "", "", NAME_OPEN },
+		{ LONGEST, B, NAME_PROVEN },
 	};
-	struct name_list l = name_list_parse(BYTES(
-		"an " A "\nOffice " A "\nan " B "\ntill22 " A "\n" LONGEST " " B));
+	struct name_list l =
+		name_list_parse(BYTES("an " A "\nOffice " A "\nan " B
+				      "\ntill22 " A "\n" LONGEST " " B));
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
 		assert_int_equal(name_list_claim(&l, rows[i].name, rows[i].key),
@@ -44,12 +46,14 @@ TEST(blanks_comments_and_line_ends_do_not_matter)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(texts); i++) {
-		struct name_list l = name_list_parse(texts[i], strlen(texts[i]));
+		struct name_list l =
+			name_list_parse(texts[i], strlen(texts[i]));
 
 		assert_int_equal(name_list_claim(&l, "x", A), NAME_PROVEN);
 		assert_int_equal(l.count, 1);
 		assert_true(name_list_has_key(&l, A));
-		assert_false(name_list_has_key(&l, B) || name_list_has_key(&l, ""));
+		assert_false(name_list_has_key(&l, B) ||
+			     name_list_has_key(&l, ""));
 		name_list_free(&l);
 	}
 }
@@ -70,7 +74,8 @@ TEST(a_fault_closes_all_names)
 		{ BYTES("x " A " y"), 1, "only" },
 		{ BYTES("x " A "A"), 1, "NAME KEY" },
 		{ BYTES("x AAAA"), 1, "NAME KEY" },
-		{ BYTES("x AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), 1, "NAME KEY" },
+		{ BYTES("x AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), 1,
+		  "NAME KEY" },
 		{ BYTES("\"x\" " A), 1, "NAME KEY" },
 		{ BYTES(LONGEST "4 " A), 1, "NAME KEY" },
 		{ BYTES("seedpeer-reserved-names 0\nx " A), 1, "version" },
@@ -84,7 +89,8 @@ TEST(a_fault_closes_all_names)
 		assert_non_null(strstr(l.fault, rows[i].fault));
 		assert_int_equal(l.line, rows[i].line);
 		assert_int_equal(name_list_claim(&l, "x", A), NAME_UNPROVEN);
-		assert_int_equal(name_list_claim(&l, "other", A), NAME_UNPROVEN);
+		assert_int_equal(name_list_claim(&l, "other", A),
+				 NAME_UNPROVEN);
 		name_list_free(&l);
 	}
 }

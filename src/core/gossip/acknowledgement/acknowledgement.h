@@ -31,7 +31,8 @@ void resend_queue_forget(struct step *s, struct origin *r);
 /* A neighbor has the run's messages up to that seq. */
 void resend_queue_release(struct step *s, struct origin *r, uint64_t seq);
 /* Decides whether own messages that the journal has lost are acknowledged or
- * queued. Call it before storing them; slot is LINK_NONE for a client's copy. */
+ * queued. Call it before storing them; slot is LINK_NONE for a client's copy.
+ */
 void resend_queue_recover(struct step *s, struct origin *r,
 			  const struct slice *v, uint8_t slot);
 void resend_queue_pump(struct step *s);
@@ -62,7 +63,8 @@ void handover_link_up(struct step *s, uint8_t slot, link_set outside);
 void handover_forget_link(struct step *s, uint8_t slot);
 void handover_on_have(struct step *s, uint8_t slot,
 		      const struct range_list *ranges);
-/* Tells a waiting link if the carrier is lost or slow. Call it before a Look. */
+/* Tells a waiting link if the carrier is lost or slow. Call it before a Look.
+ */
 void handover_replace_carrier(struct step *s, link_set outside);
 void handover_tick(struct step *s);
 int64_t handover_deadline(const struct step *s);

@@ -215,9 +215,10 @@ static bool settles(const struct origin *r, const struct bucket *own,
 	return r->pinned ? own->held == theirs->held : agree(own, theirs);
 }
 
-/* Returns the buckets that differ to the sender, with this peer's sums. `theirs`
- * has room for those behind it. An early link has to announce the runs that are
- * held here: their ages may lack a downtime, and hooks ask who holds them. */
+/* Returns the buckets that differ to the sender, with this peer's sums.
+ * `theirs` has room for those behind it. An early link has to announce the runs
+ * that are held here: their ages may lack a downtime, and hooks ask who holds
+ * them. */
 static void answer(struct step *s, uint8_t slot, struct buckets theirs,
 		   uint64_t round)
 {

@@ -16,7 +16,8 @@ static int64_t bytes_of(struct size_stretch v)
 
 static struct size_stretch merged(struct size_stretch a, struct size_stretch b)
 {
-	return (struct size_stretch){ MIN(a.first, b.first), MAX(a.last, b.last),
+	return (struct size_stretch){ MIN(a.first, b.first),
+				      MAX(a.last, b.last),
 				      MAX(a.size, b.size) };
 }
 
@@ -58,7 +59,8 @@ void size_map_add(struct size_map *map, struct size_stretch add, uint64_t from)
 
 		if (v->size == 0 || v->last < from) {
 			unused = v;
-		} else if (excess(*v, add) <= MIN(bytes_of(*v), bytes_of(add))) {
+		} else if (excess(*v, add) <=
+			   MIN(bytes_of(*v), bytes_of(add))) {
 			*v = merged(*v, add);
 			return;
 		}

@@ -23,7 +23,8 @@ struct size_estimate {
 };
 
 /* Adds the stretch if its size exceeds 1 KiB. It may replace one that ends
- * before the seq `from`. Merging may overestimate sizes, but never lowers one. */
+ * before the seq `from`. Merging may overestimate sizes, but never lowers one.
+ */
 void size_map_add(struct size_map *map, struct size_stretch add, uint64_t from);
 /* So many messages of that mean size have arrived; at least one. */
 void size_estimate_add(struct size_estimate *e, uint64_t size, uint64_t count);

@@ -23,7 +23,7 @@ struct post {
 	struct hash id;
 	struct identity origin;
 	uint64_t seq;
-	bool queued; /* acknowledged by the disk alone, or during an outage */
+	bool queued;  /* acknowledged by the disk alone, or during an outage */
 	bool unsaved; /* by a neighbor alone, because the journal fails */
 	bool clock_off; /* only with a TTL: see hub_clock_is_off */
 	/* Private: */

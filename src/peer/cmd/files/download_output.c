@@ -37,7 +37,8 @@ static mode_t entry_rights(const struct file_acl *acl, uint8_t tag, gid_t id)
 {
 	uint32_t stored_id = htole32(id);
 
-	for (ssize_t at = ACL_HEAD; at + ACL_ENTRY <= acl->size; at += ACL_ENTRY)
+	for (ssize_t at = ACL_HEAD; at + ACL_ENTRY <= acl->size;
+	     at += ACL_ENTRY)
 		if (acl->bytes[at] == tag &&
 		    (tag == ACL_TAG_GROUP ||
 		     memcmp(&acl->bytes[at + 4], &stored_id, 4) == 0))
@@ -57,7 +58,8 @@ static bool group_changes(int fd, mode_t mode, const struct file_acl *old,
 			  const struct file_acl *new)
 {
 	struct stat st;
-	mode_t before = group_rights(mode, old), after = group_rights(mode, new);
+	mode_t before = group_rights(mode, old),
+	       after = group_rights(mode, new);
 
 	if (fstat(fd, &st) != 0)
 		return true;
@@ -71,7 +73,8 @@ static size_t count_denials(const struct file_acl *acl)
 {
 	size_t n = 0;
 
-	for (ssize_t at = ACL_HEAD; at + ACL_ENTRY <= acl->size; at += ACL_ENTRY)
+	for (ssize_t at = ACL_HEAD; at + ACL_ENTRY <= acl->size;
+	     at += ACL_ENTRY)
 		if (acl->bytes[at] == ACL_TAG_NAMED_USER ||
 		    acl->bytes[at] == ACL_TAG_NAMED_GROUP)
 			n += (acl->bytes[at + 2] & S_IROTH) == 0;
@@ -96,7 +99,7 @@ static void inherit_acl(int fd, mode_t mode, const struct file_acl *old,
 	(void)fchmod(fd, mode);
 	read_acl(fd, &new);
 	if (new.size > 0 && new.size == old->size &&
-	    memcmp(new.bytes, old->bytes, (size_t)new.size) == 0)
+	    memcmp(new.bytes, old->bytes, (size_t) new.size) == 0)
 		return;
 	complain("peer: warning: cannot copy the ACL of the existing file: %s; "
 		 "it now has %s; set it again with setfacl, and make it the "
@@ -114,7 +117,8 @@ static void warn_of_lost_group(int fd, gid_t group, mode_t rights)
 		return;
 	read_acl(fd, &acl);
 	rights &= ~(st.st_mode << 3);
-	rights &= ~(st.st_mode & entry_rights(&acl, ACL_TAG_NAMED_GROUP, group));
+	rights &=
+		~(st.st_mode & entry_rights(&acl, ACL_TAG_NAMED_GROUP, group));
 	if (rights != 0)
 		complain("peer: warning: cannot keep the file's group, which "
 			 "loses its access; give that group to the file and to "

@@ -154,7 +154,8 @@ static bool check_needs(const struct build_needs *n, const struct statvfs *disk)
 		buf_fmt(why, "not enough space: the version needs %s of %s",
 			size_text(n->bytes).s, size_text(free_bytes(disk)).s);
 	else if (!inodes_fit(n, disk))
-		buf_fmt(why, "not enough inodes: the version needs %llu of %llu",
+		buf_fmt(why,
+			"not enough inodes: the version needs %llu of %llu",
 			(unsigned long long)n->inodes,
 			(unsigned long long)disk->f_favail);
 	else

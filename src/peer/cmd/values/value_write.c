@@ -125,9 +125,10 @@ static int put_file(struct value_client *c, struct options *o)
 	r = upload_await_copy(&f);
 	status = value_task_conclude(&r, "");
 	if (o->mirror && r.queued)
-		complain("peer: warning: if this machine is offline and another "
-			 "has changed this folder meanwhile, "
-			 "repeat this upload once it is connected\n");
+		complain(
+			"peer: warning: if this machine is offline and another "
+			"has changed this folder meanwhile, "
+			"repeat this upload once it is connected\n");
 	return status;
 }
 

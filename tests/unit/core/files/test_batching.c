@@ -75,6 +75,6 @@ TEST(only_small_files_that_nobody_awaits_share_a_relayed_connection)
 	assert_false(batching_follows(1000, 2000, true));
 	assert_false(batching_follows(1000, 2001, false));
 	assert_false(batching_follows(BATCH_FILE_BYTES + 1, 1, false));
-	assert_false(
-		batching_follows(BATCH_FILE_BYTES, BATCH_FILE_BYTES + 1, false));
+	assert_false(batching_follows(BATCH_FILE_BYTES, BATCH_FILE_BYTES + 1,
+				      false));
 }

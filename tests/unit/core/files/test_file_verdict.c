@@ -31,8 +31,10 @@ TEST(only_a_refusal_after_a_lost_connection_becomes_a_failure)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		assert_int_equal(file_judge_write(rows[i][0], false), rows[i][0]);
-		assert_int_equal(file_judge_write(rows[i][0], true), rows[i][1]);
+		assert_int_equal(file_judge_write(rows[i][0], false),
+				 rows[i][0]);
+		assert_int_equal(file_judge_write(rows[i][0], true),
+				 rows[i][1]);
 	}
 }
 

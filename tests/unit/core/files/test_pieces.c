@@ -58,8 +58,8 @@ TEST(every_byte_arrives_once_although_connections_end)
 			pieces_verify(&p, (uint32_t)(e.offset / PIECE_BYTES),
 				      true);
 		p.offers[source] = all;
-		open[source] = claim(&p, source,
-				     (uint32_t)BLOCK_BYTES << step % 5);
+		open[source] =
+			claim(&p, source, (uint32_t)BLOCK_BYTES << step % 5);
 	}
 	assert_true(p.verified == 6 && p.held == SIZE);
 	pieces_free(&p);

@@ -156,7 +156,7 @@ static struct addr relayed(void)
 TEST(the_cost_of_a_source)
 {
 	const struct file_source shop = { .address = relayed() },
-			       writer = { relayed(), .writer = true };
+				 writer = { relayed(), .writer = true };
 	const struct {
 		enum source_cost cost;
 		struct file_source source;
@@ -246,7 +246,8 @@ static int offers(int64_t whole_ms)
 				      .held = (uint64_t)ms };
 
 		(void)search_note(&s, COST_DIRECT, &m, 0, ms);
-		search_add(&s, (struct file_source){ relayed(), .writer = true });
+		search_add(&s,
+			   (struct file_source){ relayed(), .writer = true });
 		n += next(&s, (struct search_facts){ .now_ms = ms }) ==
 		     SEARCH_DIAL;
 		assert_int_equal(s.offered, n > 0);

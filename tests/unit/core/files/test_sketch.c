@@ -156,7 +156,8 @@ TEST(a_sketch_has_few_chunks_that_add_up_to_its_part)
 				      .packed = rows[i].packed };
 
 		memset(data, 1, sizeof data);
-		assert_int_equal(sketch_fill(&r, &m, data, filled), rows[i].valid);
+		assert_int_equal(sketch_fill(&r, &m, data, filled),
+				 rows[i].valid);
 	}
 	free(x);
 }
@@ -227,7 +228,8 @@ TEST(the_answer_to_a_sketch_is_packed_and_never_shorter)
 	assert_true(part_answers(&m, &asked) && m.sketch);
 	m.length = 2048;
 	assert_false(part_answers(&m, &asked));
-	assert_false(part_answers(&(struct msg_part){ .length = 4096 }, &asked));
+	assert_false(
+		part_answers(&(struct msg_part){ .length = 4096 }, &asked));
 }
 
 TEST(only_a_fast_connection_gives_up_sketches_that_fill_nothing)

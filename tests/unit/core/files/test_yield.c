@@ -22,7 +22,8 @@ TEST(only_a_budget_allows_a_shorter_or_packed_answer)
 		struct msg_part answer = { .length = rows[i].length,
 					   .packed = rows[i].packed };
 
-		assert_int_equal(part_answers(&answer, &request), rows[i].valid);
+		assert_int_equal(part_answers(&answer, &request),
+				 rows[i].valid);
 	}
 }
 
@@ -70,5 +71,6 @@ TEST(a_budget_is_the_expected_size_in_whole_blocks)
 {
 	assert_int_equal(yield_budget(&(struct yield){ 0 }, 1), 2048);
 	assert_int_equal(yield_budget(&(struct yield){ 0 }, 20000), 20480);
-	assert_int_equal(yield_budget(&(struct yield){ .factor = 5 }, 20000), 4096);
+	assert_int_equal(yield_budget(&(struct yield){ .factor = 5 }, 20000),
+			 4096);
 }

@@ -71,7 +71,8 @@ static void sell(struct fixture *f, int count)
 		play(f, "size 1000; publish");
 		step_kind(f, EV_SYNC);
 		answer_ping(f, INSIDE);
-		assert_int_equal(node_outlook(f->node).taken, stats(f).published);
+		assert_int_equal(node_outlook(f->node).taken,
+				 stats(f).published);
 	}
 }
 
@@ -239,13 +240,15 @@ TEST(the_queue_outlasts_a_restart)
 {
 	for (uint64_t acked = 1; acked <= 2; acked++) {
 		struct fixture *f = unstarted(RELAYED);
-		struct saved_run run = { other_run(1), .own = true, .acked = acked };
+		struct saved_run run = { other_run(1), .own = true,
+					 .acked = acked };
 		struct ev_restore part = { .run = &run };
 		struct event ev = { .kind = EV_RESTORE, .restore = &part };
 
 		node_step(f->node, f->now, &ev, &f->fx);
 		for (uint64_t seq = 1; seq <= 2; seq++) {
-			struct saved_batch b = { .came_ms = (int64_t)seq * 100000,
+			struct saved_batch b = { .came_ms =
+							 (int64_t)seq * 100000,
 						 .own = true };
 
 			b.v = batch_all(batch_of(&run.id, seq, seq, "sale"));

@@ -65,7 +65,8 @@ TEST(warning_names_the_large_blocks_within_reach)
 		m = warning(f, 0);
 		assert_int_equal(m != NULL ? m->size / 1000 : 0, rows[i].kb);
 		if (m != NULL)
-			check_only(&m->ranges, &v.run, rows[i].first, rows[i].last);
+			check_only(&m->ranges, &v.run, rows[i].first,
+				   rows[i].last);
 		fixture_free(f);
 	}
 }
@@ -102,12 +103,9 @@ TEST(each_requested_run_gets_one_warning)
 {
 	struct fixture *f = after("size 9000; 0 sends a5000-5009 b1-9");
 	struct identity a = other_run(1), b = other_run(2);
-	struct range v[] = { { a, 1, 1 },
-			     { a, 1000, 1000 },
-			     { a, 3, 3 },
-			     { other_run(3), 1, 1 },
-			     { b, 1, 1 },
-			     { b, 3, 3 } };
+	struct range v[] = { { a, 1, 1 }, { a, 1000, 1000 },
+			     { a, 3, 3 }, { other_run(3), 1, 1 },
+			     { b, 1, 1 }, { b, 3, 3 } };
 
 	ask_for(f, v, 6, false);
 	assert_non_null(warning(f, 1));
@@ -119,7 +117,8 @@ TEST(each_requested_run_gets_one_warning)
 
 TEST(search_for_one_request_is_bounded)
 {
-	struct fixture *f = after("0 sends a1-990; size 9000; 0 sends a991-1000");
+	struct fixture *f =
+		after("0 sends a1-990; size 9000; 0 sends a991-1000");
 	struct range v[100];
 
 	for (unsigned i = 0; i < 100; i++)
@@ -209,7 +208,8 @@ TEST(later_stretch_does_not_replace_one_that_is_awaited)
 TEST(stretch_that_fits_does_not_limit_the_messages_after_it)
 {
 	for (uint64_t last = 351; last <= 352; last++) {
-		struct fixture *f = after("0 holds a1-2000; 0 sends a1 recovery");
+		struct fixture *f =
+			after("0 holds a1-2000; 0 sends a1 recovery");
 
 		warn_of(f, 1, (struct size_stretch){ 100, last, 32768 });
 		play(f, "1 holds a1-2000; owes 1 %d", last == 351 ? 238 : 96);
@@ -221,7 +221,8 @@ TEST(one_large_message_does_not_limit_the_small_ones_after_it)
 {
 	struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
 
-	play(f, "size 60000; 0 sends a1 recovery; size 10; 0 sends a2-9 recovery");
+	play(f,
+	     "size 60000; 0 sends a1 recovery; size 10; 0 sends a2-9 recovery");
 	play_all(f, "1 holds a1-2000; owes 1 256");
 }
 
@@ -249,8 +250,8 @@ TEST(estimate_rises_at_once_and_falls_as_a_mean)
 	static const struct {
 		uint64_t size, count, each;
 	} steps[] = {
-		{ 100, 1000, 100 }, { 60100, 1, 60100 }, { 100, 59, 1100 },
-		{ 1500, 999, 1500 }, { 100, 64, 800 },   { 900, 1, 900 },
+		{ 100, 1000, 100 },  { 60100, 1, 60100 }, { 100, 59, 1100 },
+		{ 1500, 999, 1500 }, { 100, 64, 800 },    { 900, 1, 900 },
 		{ 100, 64, 500 },
 	};
 	struct size_estimate e = { 0 };
@@ -288,7 +289,9 @@ TEST(full_map_merges_the_closest_pair_unless_a_stretch_has_passed)
 	struct size_map map = { 0 };
 
 	for (size_t i = 0; i < COUNT_OF(seqs); i++)
-		size_map_add(&map, (struct size_stretch){ seqs[i], seqs[i], 2000 }, 100);
+		size_map_add(&map,
+			     (struct size_stretch){ seqs[i], seqs[i], 2000 },
+			     100);
 	size_map_add(&map, (struct size_stretch){ 900, 900, 2000 }, 101);
 	for (size_t i = 0; i < COUNT_OF(want); i++) {
 		assert_int_equal(map.v[i].first, want[i].first);
@@ -299,7 +302,8 @@ TEST(full_map_merges_the_closest_pair_unless_a_stretch_has_passed)
 TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
 {
 	for (uint64_t seq = 896; seq <= 897; seq++) {
-		struct fixture *f = after("rtt 0 200; 0 holds a1-9000; pass 200");
+		struct fixture *f =
+			after("rtt 0 200; 0 holds a1-9000; pass 200");
 
 		play(f, "0 sends a1-256 recovery together; ask 0 a257-896");
 		warn(f, 1, seq, 32768);
@@ -387,10 +391,13 @@ TEST(full_map_merges_any_pair_at_the_larger_size)
 		struct size_map map = { 0 }, want;
 
 		for (unsigned i = 0; i < STRETCHES_MAX; i++)
-			map.v[i] = (struct size_stretch){ 100 * i + 1, 100 * i + 1, 2000 };
+			map.v[i] = (struct size_stretch){ 100 * i + 1,
+							  100 * i + 1, 2000 };
 		want = map;
 		want.v[near] = (struct size_stretch){ seq, seq + 5, 3000 };
-		size_map_add(&map, (struct size_stretch){ seq + 5, seq + 5, 3000 }, 1);
+		size_map_add(&map,
+			     (struct size_stretch){ seq + 5, seq + 5, 3000 },
+			     1);
 		assert_memory_equal(&map, &want, sizeof map);
 	}
 }

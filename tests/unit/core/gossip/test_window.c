@@ -86,7 +86,8 @@ TEST(it_never_exceeds_the_life_of_a_quiet_publishers_message)
 		while (f->now - published_ms <= promised_ms) {
 			assert_non_null(store_find(
 				origins_find(&f->node->g.origins, &b), 1));
-			assert_non_null(store_find(f->node->g.store.heap[0], 300));
+			assert_non_null(
+				store_find(f->node->g.store.heap[0], 300));
 			seq++;
 			arrive(f, seq, seq, pauses_ms[i]);
 		}

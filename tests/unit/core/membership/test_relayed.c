@@ -151,7 +151,8 @@ static void answer_in(struct fixture *f, const struct region *r,
 		.you = host_addr(r->seen, 40000),
 		.period_ms = 60000,
 		.relays = true,
-		.reachable = kind != 'n' && addr_equal(&open, &e->seed.self.addr) &&
+		.reachable = kind != 'n' &&
+			     addr_equal(&open, &e->seed.self.addr) &&
 			     (ms < r->outage_ms[0] || ms >= r->outage_ms[1])
 	};
 
@@ -228,18 +229,21 @@ TEST(an_address_is_kept_while_a_majority_can_reach_it)
 
 		if (!addr_equal(&node_self(f->node)->addr, &want) || ms > 7000)
 			fail_msg("%s: %s after %d ms", r->name,
-				 addr_text(&node_self(f->node)->addr).s, (int)ms);
+				 addr_text(&node_self(f->node)->addr).s,
+				 (int)ms);
 		fixture_free(f);
 	}
 }
 
 /* Waits for a withdrawal of the inner address, and returns it. */
-static struct msg_death withdrawal(struct fixture *f, uint64_t seeds, int64_t ms)
+static struct msg_death withdrawal(struct fixture *f, uint64_t seeds,
+				   int64_t ms)
 {
 	struct addr inner = host_addr(INSIDE, PORT);
 	const struct effect *e;
 
-	assert_true(effect_count(f, EF_DEATH) > 0 || tick_until(f, EF_DEATH, ms));
+	assert_true(effect_count(f, EF_DEATH) > 0 ||
+		    tick_until(f, EF_DEATH, ms));
 	e = effect_one(f, EF_DEATH);
 	assert_int_equal(e->death.seeds, seeds);
 	assert_true(addr_equal(&e->death.death.id.addr, &inner));
@@ -326,8 +330,9 @@ static struct fixture *relayed_node(const struct addr *listed, size_t n)
 
 static void line_event(struct fixture *f, bool taken)
 {
-	step(f, &(struct event){ .kind = EV_LINE,
-				 .line = { relayed_addr(SELF), .taken = taken } });
+	step(f,
+	     &(struct event){ .kind = EV_LINE,
+			      .line = { relayed_addr(SELF), .taken = taken } });
 }
 
 /* Sends a request from behind the one router; returns the slot or LINK_NONE. */
@@ -541,7 +546,8 @@ TEST(stops_following_redirects_until_a_dial_succeeds)
 
 static void tunnels_fail(struct fixture *f)
 {
-	struct addr lan[] = { relayed_addr(1), relayed_addr(2), relayed_addr(3) };
+	struct addr lan[] = { relayed_addr(1), relayed_addr(2),
+			      relayed_addr(3) };
 
 	step(f, &(struct event){ .kind = EV_LINE,
 				 .line = { relayed_addr(SELF),
@@ -637,8 +643,8 @@ TEST(reads_wait_for_the_early_dials_although_the_seeds_are_down)
 
 TEST(a_peer_that_becomes_relayed_dials_while_it_registers_again)
 {
-	struct addr listed[] = { relayed_addr(1), number_addr(3), number_addr(4),
-				 number_addr(5) };
+	struct addr listed[] = { relayed_addr(1), number_addr(3),
+				 number_addr(4), number_addr(5) };
 	struct msg_peer_list list = { .you = host_addr(OUTSIDE, 40000),
 				      .peers = { listed, COUNT_OF(listed) },
 				      .relays = true };

@@ -3,8 +3,9 @@
 #include "test.h"
 
 #define HANG_MS QUERY_MS_MAX
-#define BATCH(of, behind, count)                                       \
-	(&(struct post_batch){ .after.seq = (behind), .last.run = (of), \
+#define BATCH(of, behind, count)                      \
+	(&(struct post_batch){ .after.seq = (behind), \
+			       .last.run = (of),      \
 			       .last.seq = (behind) + (count) })
 
 /* Returns when the hang ends. */
@@ -54,7 +55,8 @@ TEST(others_have_the_handler_for_half_of_the_time)
 		int64_t now_ms = 0, free_ms = 0;
 
 		for (int turns = 0; turns < hanging + 100;) {
-			const struct post_batch *b = BATCH(turns % hanging, 0, 1);
+			const struct post_batch *b =
+				BATCH(turns % hanging, 0, 1);
 
 			if (post_must_rest(&h, b, now_ms)) {
 				now_ms += 1000;

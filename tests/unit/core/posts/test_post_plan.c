@@ -26,8 +26,8 @@ TEST(only_a_failure_of_the_handler_or_the_line_shrinks_the_batches)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_size s = post_resize(rows[i].before, rows[i].outcome,
-						 rows[i].was_quick);
+		struct post_size s = post_resize(
+			rows[i].before, rows[i].outcome, rows[i].was_quick);
 
 		assert_int_equal(s.room, rows[i].after.room);
 		assert_int_equal(s.offers_one, rows[i].after.offers_one);
@@ -63,9 +63,17 @@ TEST(batches_are_paced_and_retries_back_off)
 		{ 0, false, false, false, { 0, 3600100, .retry_ms = 0 } },
 		{ 0, true, true, true, { 750, 750, .retry_ms = 500 } },
 		{ 1000, true, true, true, { 2500, 2500, .retry_ms = 2000 } },
-		{ 40000, true, true, true, { 40500, 40500, .retry_ms = 40000 } },
+		{ 40000,
+		  true,
+		  true,
+		  true,
+		  { 40500, 40500, .retry_ms = 40000 } },
 		{ 40000, false, true, false, { 0, 61000, .retry_ms = 60500 } },
-		{ 1800000, false, true, false, { 0, 1800500, .retry_ms = 1800000 } },
+		{ 1800000,
+		  false,
+		  true,
+		  false,
+		  { 0, 1800500, .retry_ms = 1800000 } },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
@@ -87,9 +95,12 @@ TEST(a_sender_continues_at_the_mark)
 		long long run, seq;
 	} rows[] = {
 		{ { 18, 7, 1 }, { 18, 7, 1 }, 7, 18 },
-		{ { 12, 7, 1 }, { 12, 7, 1 }, 7, 12 }, /* a restored collector */
-		{ { 0, 7, 0 }, { 0, 0, 0 }, 7, 10 },   /* a replaced one */
-		{ { 4, 7, 1 }, { 10, 0, 0 }, 7, 10 },  /* no longer kept */
+		{ { 12, 7, 1 },
+		  { 12, 7, 1 },
+		  7,
+		  12 },                               /* a restored collector */
+		{ { 0, 7, 0 }, { 0, 0, 0 }, 7, 10 },  /* a replaced one */
+		{ { 4, 7, 1 }, { 10, 0, 0 }, 7, 10 }, /* no longer kept */
 		{ { 25, 7, 1 }, { 20, 7, 2 }, 8, POST_FORK }, /* a snapshot */
 		{ { 25, 7, 1 }, { 25, 8, 1 }, 8, POST_FORK }, /* and posts */
 		{ { 18, 7, 1 }, { 16, 7, 2 }, 8, 18 }, /* lost to damage */
@@ -99,8 +110,9 @@ TEST(a_sender_continues_at_the_mark)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_facts f = { rows[i].mark, rows[i].own, 11, 20, 15,
-					rows[i].run };
+		struct post_facts f = {
+			rows[i].mark, rows[i].own, 11, 20, 15, rows[i].run
+		};
 
 		assert_true(post_seek(&f) == rows[i].seq);
 	}
@@ -159,7 +171,8 @@ TEST(busy_is_no_failure_and_absent_is_no_fault)
 					       rows[i].disk_fails);
 
 		assert_string_equal(cause, rows[i].cause);
-		assert_int_equal(post_cause_is_failure(cause), rows[i].is_failure);
+		assert_int_equal(post_cause_is_failure(cause),
+				 rows[i].is_failure);
 		assert_int_equal(post_cause_is_fault(cause), rows[i].is_fault);
 	}
 }

@@ -8,11 +8,14 @@
 #define RETRY_MS 100
 #define RECEIPT(n) "seedpeer-stored 0" #n "000000000000000000000000000000"
 
-/* Each letter is a post, whose id begins with its number. Valid until the next call. */
-static struct post_batch batch_of(long long run, long long after, const char *letters)
+/* Each letter is a post, whose id begins with its number. Valid until the next
+ * call. */
+static struct post_batch batch_of(long long run, long long after,
+				  const char *letters)
 {
 	static struct buf encoded;
-	struct post_batch b = { "name", "shop", .after.seq = after, .last.run = run };
+	struct post_batch b = { "name", "shop", .after.seq = after,
+				.last.run = run };
 
 	buf_reset(&encoded);
 	post_batch_begin(&b, &encoded);
@@ -53,10 +56,12 @@ TEST(a_status_blames_the_data_the_handler_or_neither)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		assert_int_equal(post_blame(rows[i].verdict, false, rows[i].status),
-				 rows[i].of_command);
-		assert_int_equal(post_blame(rows[i].verdict, true, rows[i].status),
-				 rows[i].of_socket);
+		assert_int_equal(
+			post_blame(rows[i].verdict, false, rows[i].status),
+			rows[i].of_command);
+		assert_int_equal(
+			post_blame(rows[i].verdict, true, rows[i].status),
+			rows[i].of_socket);
 	}
 }
 
@@ -76,21 +81,25 @@ TEST(receipts_count_from_the_first_byte_in_order_and_within_the_offer)
 		{ RECEIPT(1) "\nok\n" RECEIPT(2) "\n", 1 },
 		{ RECEIPT(1) "\n" RECEIPT(2) "\n" RECEIPT(3) "\n", 2 },
 	};
-	struct post_batch b = batch_of(1, 0, "abc"), offer = post_batch_split(&b, 2);
+	struct post_batch b = batch_of(1, 0, "abc"),
+			  offer = post_batch_split(&b, 2);
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct bytes output = { (const void *)rows[i].output,
 					strlen(rows[i].output) };
 
-		assert_int_equal(post_count_receipts(&offer, output), rows[i].count);
+		assert_int_equal(post_count_receipts(&offer, output),
+				 rows[i].count);
 	}
 }
 
 /* A handler that rejects X, crashes on ?, and is down at _. */
-static struct post_trial handle(const char *offer, size_t n, bool gives_receipts)
+static struct post_trial handle(const char *offer, size_t n,
+				bool gives_receipts)
 {
 	size_t good = strcspn(offer, "X?_");
-	struct post_trial t = { gives_receipts ? good : 0, .blame = BLAME_HANDLER };
+	struct post_trial t = { gives_receipts ? good : 0,
+				.blame = BLAME_HANDLER };
 
 	if (good >= n)
 		t.stored = n;
@@ -111,8 +120,10 @@ TEST(a_search_sets_aside_only_a_post_that_was_rejected_alone)
 		{ "aXc", " aXc X", 0, 1, true },
 		{ "abXde", " abXde X! de", RETRY_MS, 5, true },
 		{ "abcdeXgh", " abcdeXgh abcd eX e X! gh", RETRY_MS, 8, false },
-		{ "Xbcdefgh", " Xbcdefgh Xbcd Xb X! b cd efgh", RETRY_MS, 8, false },
-		{ "abXcXdef", " abXcXdef abXc ab X! cX c X! d ef", RETRY_MS, 8, false },
+		{ "Xbcdefgh", " Xbcdefgh Xbcd Xb X! b cd efgh", RETRY_MS, 8,
+		  false },
+		{ "abXcXdef", " abXcXdef abXc ab X! cX c X! d ef", RETRY_MS, 8,
+		  false },
 		{ "XXXX", " XXXX XX X! X! X! X!", RETRY_MS, 4, false },
 		{ "X_c", " X_c X_ X! _", RETRY_MS, 1, false },
 		{ "a?c", " a?c", RETRY_MS, 0, false },
@@ -121,7 +132,8 @@ TEST(a_search_sets_aside_only_a_post_that_was_rejected_alone)
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct post_suspects suspects = { 0 };
 		struct post_batch b = batch_of(7, 0, rows[i].posts);
-		struct post_search s = post_search_begin(&b, true, &suspects, rows[i].retry_ms);
+		struct post_search s = post_search_begin(&b, true, &suspects,
+							 rows[i].retry_ms);
 		struct buf offers = { 0 };
 
 		for (enum post_next next = SEARCH_OFFER; next != SEARCH_END;) {
@@ -130,8 +142,10 @@ TEST(a_search_sets_aside_only_a_post_that_was_rejected_alone)
 			size_t n = post_batch_count(&offer);
 
 			assert_int_equal(s.has_gap, offer.after.seq == 0);
-			next = post_search_judge(&s, handle(first, n, rows[i].gives_receipts));
-			buf_fmt(&offers, " %.*s%s", (int)n, first, next == SEARCH_SET_ASIDE ? "!" : "");
+			next = post_search_judge(
+				&s, handle(first, n, rows[i].gives_receipts));
+			buf_fmt(&offers, " %.*s%s", (int)n, first,
+				next == SEARCH_SET_ASIDE ? "!" : "");
 			if (next == SEARCH_SET_ASIDE)
 				next = post_search_skip(&s, BLAME_DATA);
 		}
@@ -182,8 +196,9 @@ TEST(unknown_failures_set_one_post_aside_until_another_is_stored)
 	struct post_suspects suspects = { 0 };
 
 	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
-		assert_int_equal(sets_aside(&suspects, steps[i].run, steps[i].after,
-					    steps[i].posts, steps[i].now_ms),
+		assert_int_equal(sets_aside(&suspects, steps[i].run,
+					    steps[i].after, steps[i].posts,
+					    steps[i].now_ms),
 				 steps[i].is_set_aside);
 }
 
@@ -191,8 +206,10 @@ TEST(the_time_of_a_lone_hang_counts)
 {
 	struct post_suspects suspects = { 0 };
 	struct post_batch b = batch_of(1, 0, "?");
-	struct post_search s = post_search_begin(&b, false, &suspects, RETRY_MS);
-	struct post_trial hang = { .blame = BLAME_UNKNOWN, .ended_ms = RETRY_MS };
+	struct post_search s =
+		post_search_begin(&b, false, &suspects, RETRY_MS);
+	struct post_trial hang = { .blame = BLAME_UNKNOWN,
+				   .ended_ms = RETRY_MS };
 
 	assert_int_equal(post_search_judge(&s, hang), SEARCH_SET_ASIDE);
 }
@@ -204,7 +221,8 @@ TEST(more_failing_senders_than_entries_all_get_their_turn)
 	for (int run = 1; run <= 200; run++)
 		assert_false(sets_aside(&suspects, run, 0, "?", 0));
 	assert_true(sets_aside(&suspects, 1, 0, "?", 100));
-	assert_false(sets_aside(&suspects, 1, 1, "a", 100)); /* frees an entry */
+	/* frees an entry */
+	assert_false(sets_aside(&suspects, 1, 1, "a", 100));
 	assert_false(sets_aside(&suspects, 200, 0, "?", 100));
 	assert_true(sets_aside(&suspects, 200, 0, "?", 200));
 	assert_false(sets_aside(&suspects, 300, 0, "a", 200));
@@ -239,8 +257,9 @@ TEST(after_progress_a_turn_lasts_250_ms_or_as_long_as_the_rivals_run)
 		struct post_suspects suspects = { 0 };
 		struct post_search s = moved_search(&suspects);
 
-		assert_int_equal(post_search_pace(&s, rows[i].turn_ms, rows[i].rival_ms),
-				 rows[i].next);
+		assert_int_equal(
+			post_search_pace(&s, rows[i].turn_ms, rows[i].rival_ms),
+			rows[i].next);
 	}
 }
 

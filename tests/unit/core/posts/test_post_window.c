@@ -54,12 +54,14 @@ TEST(it_shrinks_for_good_only_if_that_reduces_the_delay)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_window w = { rows[i].first, .has_rival = rows[i].has_rival };
+		struct post_window w = { rows[i].first,
+					 .has_rival = rows[i].has_rival };
 
 		for (int round = 0; round < 12; round++) {
 			int64_t ms = rows[i].foreign_ms +
 				     (int64_t)w.limit / rows[i].bytes_per_ms;
-			struct post_trip t = { 40 + ms + rows[i].handler_ms, 40, ms };
+			struct post_trip t = { 40 + ms + rows[i].handler_ms, 40,
+					       ms };
 
 			post_window_adapt(&w, w.limit, t);
 		}
@@ -84,9 +86,10 @@ TEST(a_batch_goes_ahead_if_posts_wait_and_half_of_it_fits)
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		struct post_window w = { .limit = rows[i].limit };
 
-		post_window_add(&w, (struct post_flight){ .last.seq = 5,
-							  .newest = rows[i].newest,
-							  .bytes = rows[i].bytes });
+		post_window_add(&w,
+				(struct post_flight){ .last.seq = 5,
+						      .newest = rows[i].newest,
+						      .bytes = rows[i].bytes });
 		assert_int_equal(post_window_is_open(&w), rows[i].is_open);
 	}
 }
@@ -104,7 +107,8 @@ TEST(flights_are_bounded_and_end_in_order)
 		assert_int_equal(post_window_latest(&w)->last.seq, seq + 255);
 		oldest = post_window_take_oldest(&w);
 		assert_int_equal(oldest.last.seq, seq);
-		assert_int_equal(oldest.unanswered, seq < 256 ? 10 * seq : 2560);
+		assert_int_equal(oldest.unanswered,
+				 seq < 256 ? 10 * seq : 2560);
 	}
 	post_window_reset(&w);
 	assert_int_equal(w.count + w.unanswered, 0);

@@ -1,5 +1,5 @@
-/* Offering and fetching bulk (R25): one daemon, and three neighbors whose frames
- * the test writes. */
+/* Offering and fetching bulk (R25): one daemon, and three neighbors whose
+ * frames the test writes. */
 #include "pings.h"
 #include "records.h"
 

@@ -76,8 +76,7 @@ static void hear_sums(uint8_t slot, uint64_t round)
 {
 	hear(f, slot,
 	     &(struct message){ .type = MSG_SUMS,
-				.sums = { round, .complete = true,
-					  .bulk = true,
+				.sums = { round, .complete = true, .bulk = true,
 					  .current = are_current,
 					  .total = total(&theirs) } });
 }
@@ -362,13 +361,15 @@ COMPARE_TEST(a_large_table_lists_and_sends_only_the_cells_that_differ)
 	meet(0, false);
 	meet(1, false);
 	hear_get_ids(1);
-	memcpy(buckets, said(f, MSG_GET_CELLS)->say.ids.bytes.at, sizeof buckets);
+	memcpy(buckets, said(f, MSG_GET_CELLS)->say.ids.bytes.at,
+	       sizeof buckets);
 	hear_ids(0, MSG_GET_CELLS, 1, buckets, sizeof buckets);
 	b = said(f, MSG_CELLS)->say.ids.bytes;
 	assert_int_equal(b.n, sizeof *theirs.cells);
 	assert_memory_equal(b.at, table()->cells[v->bucket], b.n);
 	hear_ids(1, MSG_CELLS, 1, theirs.cells[v->bucket], b.n);
-	assert_in_range(said(f, MSG_IDS)->say.ids.bytes.n / SHORT_ID_BYTES, 1, 8);
+	assert_in_range(said(f, MSG_IDS)->say.ids.bytes.n / SHORT_ID_BYTES, 1,
+			8);
 	memcpy(cells, said(f, MSG_EQUAL_CELLS)->say.ids.bytes.at, sizeof cells);
 	hear_ids(0, MSG_EQUAL_CELLS, 1, cells, sizeof cells);
 	hear_ids(0, MSG_IDS_END, 1, buckets, sizeof buckets);

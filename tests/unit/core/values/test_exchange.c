@@ -386,7 +386,14 @@ static int add_many_files(void)
 	return n;
 }
 
-enum approach { ASKS, FOLLOWS_ANOTHER, REPEATS, ROTATION, REPAIR, INTRODUCTION };
+enum approach {
+	ASKS,
+	FOLLOWS_ANOTHER,
+	REPEATS,
+	ROTATION,
+	REPAIR,
+	INTRODUCTION
+};
 
 /* Returns whether that daemon becomes a neighbor, and removes it again. */
 static bool is_linked(enum approach how, struct msg_peer_request m)
@@ -495,7 +502,8 @@ EXCHANGE_TEST(answers_such_a_daemon_once_and_does_not_hold_up_its_writes)
 			    !said_to(f, slot, MSG_SUMS, 0)->sums.complete);
 		assert_int_equal(is_answered_again(slot), marks);
 	}
-	/* After a lost frame, it may wait for its answer before it gives one. */
+	/* After a lost frame, it may wait for its answer before it gives one.
+	 */
 	frames[0]++;
 	answer(0, 2);
 	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
@@ -513,8 +521,9 @@ EXCHANGE_TEST(answers_such_a_daemon_again_if_their_sums_have_crossed)
 	assert_int_equal(request_as(f, &m), 0);
 	answer(0, 1);
 	for (uint64_t round = 1; round <= 2; round++) {
-		hear_sums(0, (struct msg_sums){ round, .refused = true,
-						.total = table_total(table()) });
+		hear_sums(0,
+			  (struct msg_sums){ round, .refused = true,
+					     .total = table_total(table()) });
 		assert_non_null(sent(0));
 		assert_int_equal(sent(0)->round, round);
 	}
@@ -647,9 +656,9 @@ EXCHANGE_TEST(neither_awaits_nor_counts_a_neighbor_that_does_not_sign)
 
 static enum exchange_state state_in(struct value_setting setting)
 {
-	return exchange_outlook(&(struct step){ .n = &f->node->n,
-						.x = f->node->x },
-				&setting)
+	return exchange_outlook(
+		       &(struct step){ .n = &f->node->n, .x = f->node->x },
+		       &setting)
 		.exchange;
 }
 
@@ -674,10 +683,14 @@ EXCHANGE_TEST(awaits_a_first_link_longer_only_if_the_network_answers)
 		{ { .age_ms = 5000, .rtt_ms = 650 }, EXCHANGE_JOINING },
 		{ { .age_ms = 5000, .rtt_ms = 650, .company = VALUES_ALONE },
 		  EXCHANGE_NONE },
-		{ { .age_ms = 30000, .seeking = true, .answered = true,
+		{ { .age_ms = 30000,
+		    .seeking = true,
+		    .answered = true,
 		    .rtt_ms = 650 },
 		  EXCHANGE_JOINING },
-		{ { .age_ms = 40000, .seeking = true, .answered = true,
+		{ { .age_ms = 40000,
+		    .seeking = true,
+		    .answered = true,
 		    .rtt_ms = 650 },
 		  EXCHANGE_NONE },
 	};
