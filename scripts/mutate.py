@@ -257,7 +257,8 @@ def build(tests: list[str]) -> None:
         targets += ["all", "library-tests"]
     log = LOGS / "build"
     if run(["make", "-sC", str(WORK), f"-j{os.cpu_count()}", "BUILD=build", "BIN=bin", "WERROR=",
-            f"CFLAGS={os.environ.get('CFLAGS', '-O0 -pipe')}", *targets], log) != 0:
+            "INVARIANTS=yes", f"CFLAGS={os.environ.get('CFLAGS', '-O0 -pipe')}", *targets],
+           log) != 0:
         raise Failure(f"the build failed:\n{log.read_text(errors='replace')[-2000:]}")
 
 
