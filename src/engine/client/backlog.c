@@ -6,13 +6,15 @@
 #include <string.h>
 
 #define SEND_BYTES 262144
-#define AHEAD_BYTES 4096 /* the distance of a prefetch, */
-#define FETCH_BYTES 384  /* and its length: about one small frame */
+#define AHEAD_BYTES 4096 /* how far ahead to prefetch frames */
+#define FETCH_BYTES 384  /* how much to prefetch: about one small frame */
 #define CACHE_LINE_BYTES 64
-/* Stands for a journal that no daemon has. One that lacks a message then says
- * `unknown` instead of `dropped`. */
+/* A journal id that no daemon has. Asked with this id, a daemon reports a
+ * missing message as `unknown` instead of `dropped`, so it is not sent
+ * twice. */
 #define OTHER_JOURNAL 1
-#define KEPT_BYTES (1 << 20) /* the most that an empty backlog keeps */
+/* An empty backlog frees its buffer if the buffer is larger than this. */
+#define KEPT_BYTES (1 << 20)
 
 void backlog_free(struct backlog *b)
 {
@@ -26,7 +28,8 @@ bool backlog_is_full(const struct backlog *b)
 	return b->frames.len - b->start >= BACKLOG_BYTES;
 }
 
-/* The daemon replaces origin and seq, and the time unless there is a TTL. */
+/* The frame's origin and seq are placeholders, which the daemon replaces. It
+ * also sets the time, unless the message has a TTL or is deferred. */
 enum err backlog_add(struct backlog *b, const struct line *l)
 {
 	struct msg_message m = {
@@ -59,7 +62,7 @@ enum err backlog_defer(struct backlog *b, const struct line *l)
 	return ERR_OK;
 }
 
-static struct frame_head head_at(const struct backlog *b, size_t at)
+static struct frame_head frame_head_at(const struct backlog *b, size_t at)
 {
 	struct frame_head head = { 0 };
 
@@ -71,12 +74,13 @@ static struct frame_head head_at(const struct backlog *b, size_t at)
 /* Returns the end offset of the frame that begins at `at`. */
 static size_t frame_end(const struct backlog *b, size_t at)
 {
-	/* Each step through a long backlog would otherwise miss the cache. */
+	/* Prefetch later frames. Otherwise each step through a long backlog
+	 * would miss the CPU cache. */
 	for (size_t i = at + AHEAD_BYTES;
 	     i < at + AHEAD_BYTES + FETCH_BYTES && i < b->frames.len;
 	     i += CACHE_LINE_BYTES)
 		__builtin_prefetch(b->frames.data + i);
-	return at + FRAME_HEAD_BYTES + head_at(b, at).body_bytes;
+	return at + FRAME_HEAD_BYTES + frame_head_at(b, at).body_bytes;
 }
 
 void backlog_send(struct backlog *b, struct buf *out)
@@ -92,13 +96,13 @@ void backlog_send(struct backlog *b, struct buf *out)
 	buf_add(out, b->frames.data + from, b->sent - from);
 }
 
-static struct range *numbers(const struct backlog *b, size_t *n)
+static struct range *numbered_ranges(const struct backlog *b, size_t *n)
 {
 	*n = b->numbers.len / sizeof(struct range);
 	return (void *)b->numbers.data;
 }
 
-static bool note_numbers(struct backlog *b, const struct range *r)
+static bool add_numbered_range(struct backlog *b, const struct range *r)
 {
 	uint64_t count = r->last - r->first + 1;
 
@@ -111,15 +115,18 @@ static bool note_numbers(struct backlog *b, const struct range *r)
 	return true;
 }
 
-/* Appends the copy of the frame at `at`, with these numbers. */
-static void add_copy(const struct backlog *b, size_t at,
-		     const struct identity *run, uint64_t seq, struct buf *out)
+/* Appends the message at offset `at` to *out as a FRAME_COPY, with `run` as its
+ * origin and `seq` as its sequence number. */
+static void append_frame_copy(const struct backlog *b, size_t at,
+			      const struct identity *run, uint64_t seq,
+			      struct buf *out)
 {
 	const uint8_t *body = (uint8_t *)b->frames.data + at + FRAME_HEAD_BYTES;
 	struct batch_item items[2];
 	struct message m;
 
-	if (codec_decode(body, head_at(b, at).body_bytes, &m, NULL) != ERR_OK) {
+	if (codec_decode(body, frame_head_at(b, at).body_bytes, &m, NULL) !=
+	    ERR_OK) {
 		out->failed = true;
 		return;
 	}
@@ -133,20 +140,21 @@ static void add_copy(const struct backlog *b, size_t at,
 	message_clear(&m);
 }
 
-/* Appends copies of the deferred ones among the frames from `at` on, which have
- * the numbers of r. Returns the offset after them. */
-static size_t add_copies(const struct backlog *b, size_t at, struct range r,
-			 struct buf *out)
+/* Walks the frames from offset `at`, whose sequence numbers are r, and appends
+ * a copy of each FRAME_DEFERRED one. Returns the offset after them. */
+static size_t append_deferred_copies(const struct backlog *b, size_t at,
+				     struct range r, struct buf *out)
 {
 	for (; r.first <= r.last; r.first++, at = frame_end(b, at))
-		if (head_at(b, at).flags == FRAME_DEFERRED)
-			add_copy(b, at, &r.run, r.first, out);
+		if (frame_head_at(b, at).flags == FRAME_DEFERRED)
+			append_frame_copy(b, at, &r.run, r.first, out);
 	return at;
 }
 
-/* Settles the first `count` numbered messages: confirms them if `taken`, and
- * otherwise adds them to the dropped ones, which are sent again. */
-static void advance(struct backlog *b, uint64_t count, bool taken)
+/* Takes the oldest `count` messages out of flight. They count as confirmed if
+ * `taken` is set, and are otherwise kept to be sent again. */
+static void resolve_oldest_messages(struct backlog *b, uint64_t count,
+				    bool taken)
 {
 	size_t dropped = b->front - b->start;
 
@@ -161,30 +169,32 @@ static void advance(struct backlog *b, uint64_t count, bool taken)
 	b->confirmed += count;
 }
 
-/* Returns whether r contains that seq of the run. Only incarnations are
- * compared: a daemon that learns a new address continues its seqs under it. */
-static bool covers(const struct range *r, const struct identity *run,
-		   uint64_t seq)
+/* Returns whether r contains message `seq` of a publisher's run. Addresses are
+ * not compared, because a daemon keeps its numbering when its address
+ * changes. */
+static bool range_covers_seq(const struct range *r, const struct identity *run,
+			     uint64_t seq)
 {
 	return r->run.incarnation == run->incarnation && r->first <= seq &&
 	       seq <= r->last;
 }
 
-static void settle_first(struct backlog *b, const struct range *r,
-			 enum receipt_state state)
+static void apply_receipt_outcome(struct backlog *b, const struct range *r,
+				  enum receipt_state state)
 {
 	size_t n, i = 0;
-	struct range *v = numbers(b, &n);
+	struct range *v = numbered_ranges(b, &n);
 
-	while (i < n && covers(r, &v[i].run, v[i].first)) {
+	while (i < n && range_covers_seq(r, &v[i].run, v[i].first)) {
 		uint64_t last = r->last < v[i].last ? r->last : v[i].last;
 
 		if (state == RECEIPT_UNKNOWN)
-			(void)add_copies(
+			(void)append_deferred_copies(
 				b, b->front,
 				(struct range){ v[i].run, v[i].first, last },
 				&b->orphans);
-		advance(b, last - v[i].first + 1, state != RECEIPT_DROPPED);
+		resolve_oldest_messages(b, last - v[i].first + 1,
+					state != RECEIPT_DROPPED);
 		v[i].first = last + 1;
 		i += last == v[i].last;
 	}
@@ -192,14 +202,14 @@ static void settle_first(struct backlog *b, const struct range *r,
 		buf_drop(&b->numbers, i * sizeof *v);
 }
 
-/* Takes back the last seqs, which the daemon assigned but could not publish.
- * The daemon disconnects next. */
-static void withdraw_last(struct backlog *b, const struct range *r)
+/* Forgets the newest sequence numbers, which the daemon assigned to messages
+ * that it then could not publish. The daemon disconnects next. */
+static void withdraw_last_seqs(struct backlog *b, const struct range *r)
 {
 	size_t n;
-	struct range *v = numbers(b, &n);
+	struct range *v = numbered_ranges(b, &n);
 
-	if (n == 0 || !covers(&v[n - 1], &r->run, r->first))
+	if (n == 0 || !range_covers_seq(&v[n - 1], &r->run, r->first))
 		return;
 	b->numbered -= v[n - 1].last - r->first + 1;
 	v[n - 1].last = r->first - 1;
@@ -207,9 +217,9 @@ static void withdraw_last(struct backlog *b, const struct range *r)
 		b->numbers.len -= sizeof *v;
 }
 
-/* Rewinds to the first unconfirmed frame once no message is in doubt, and frees
- * the space of confirmed frames. */
-static void tidy(struct backlog *b)
+/* Restarts sending at the first unconfirmed frame once the outcome of the last
+ * connection's messages is known. Also frees the space of confirmed frames. */
+static void rewind_and_compact(struct backlog *b)
 {
 	if (b->in_doubt && b->numbered == 0) {
 		b->in_doubt = false;
@@ -236,14 +246,14 @@ bool backlog_receipt(struct backlog *b, enum receipt_state state,
 	uint64_t before = b->confirmed;
 
 	if (state == RECEIPT_NUMBERED)
-		return note_numbers(b, r);
+		return add_numbered_range(b, r);
 	if (state == RECEIPT_DROPPED && !b->in_doubt)
-		withdraw_last(b, r);
+		withdraw_last_seqs(b, r);
 	else
-		settle_first(b, r, state);
+		apply_receipt_outcome(b, r, state);
 	if (state == RECEIPT_UNKNOWN)
 		b->abandoned += b->confirmed - before;
-	tidy(b);
+	rewind_and_compact(b);
 	return true;
 }
 
@@ -251,13 +261,13 @@ void backlog_disconnect(struct backlog *b)
 {
 	b->in_doubt = true;
 	b->unnumbered = 0;
-	tidy(b);
+	rewind_and_compact(b);
 }
 
 void backlog_copy(struct backlog *b, struct buf *out)
 {
 	size_t n, at = b->front;
-	const struct range *v = numbers(b, &n);
+	const struct range *v = numbered_ranges(b, &n);
 	struct buf unsent = { 0 };
 
 	if (out != NULL && b->orphans.len > 0) {
@@ -265,7 +275,8 @@ void backlog_copy(struct backlog *b, struct buf *out)
 		buf_free(&b->orphans);
 	}
 	for (size_t i = 0; i < n; i++)
-		at = add_copies(b, at, v[i], out != NULL ? out : &unsent);
+		at = append_deferred_copies(b, at, v[i],
+					    out != NULL ? out : &unsent);
 	if ((unsent.len > 0 || unsent.failed) && b->journal != 0)
 		b->journal = OTHER_JOURNAL;
 	buf_free(&unsent);
@@ -274,7 +285,7 @@ void backlog_copy(struct backlog *b, struct buf *out)
 struct range_list backlog_doubts(const struct backlog *b)
 {
 	size_t n;
-	const struct range *v = numbers(b, &n);
+	const struct range *v = numbered_ranges(b, &n);
 
 	if (!b->in_doubt)
 		n = 0;

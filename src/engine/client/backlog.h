@@ -1,53 +1,77 @@
-/* The messages that a client has published and no neighbor is known to have.
- * They are kept as frames, so that the next daemon can be sent them again.
- * Zero-initialize it. */
+/* The messages that a client has published and that are not yet acknowledged.
+ * They are kept as frames, to be sent again if the daemon loses them.
+ *
+ * The daemon first reports the sequence numbers that it gave the messages
+ * ("numbered"), and later acknowledges them ("confirmed"). After a disconnect,
+ * numbered messages are "in doubt" until the next daemon reports their outcome.
+ * Zero-initialize the struct. */
 #ifndef CLIENT_BACKLOG_H
 #define CLIENT_BACKLOG_H
 
 #include "engine/member/publisher.h"
 
-#define BACKLOG_BYTES (8 << 20) /* with more, a publisher waits */
+/* A publisher waits while the backlog holds at least this many bytes. */
+#define BACKLOG_BYTES (8 << 20)
 
-/* frames:  confirmed | dropped | numbered, then only sent | not sent yet
- *                  start     front                       sent */
+/* Three offsets divide `frames` by the state of the messages:
+ *   [0, start)      confirmed; the space can be freed
+ *   [start, front)  dropped by the daemon; to be sent again
+ *   [front, sent)   sent: first those with sequence numbers, then the rest
+ *   [sent, len)     not sent yet */
 struct backlog {
 	struct buf frames;
 	size_t start, front, sent;
-	struct buf numbers; /* ranges of the numbered messages, in order */
-	bool in_doubt;      /* `numbers` came from an earlier connection */
-	uint64_t added, confirmed;     /* messages so far */
-	uint64_t numbered, unnumbered; /* messages from front to sent */
-	uint64_t deferred;             /* `added` at the last deferred one */
-	uint64_t expiring;             /* `added` at the last one with a TTL */
-	/* The id of the journal with all published numbered messages, or 0. */
+	/* The sequence numbers that the daemon assigned, as an array of struct
+	 * range in the order of the frames. */
+	struct buf numbers;
+	/* A connection has ended, and the outcome of the messages in `numbers`
+	 * is not yet known. */
+	bool in_doubt;
+	uint64_t added, confirmed; /* running totals of messages */
+	/* Counts of the messages in flight, with and without a sequence
+	 * number. */
+	uint64_t numbered, unnumbered;
+	/* The value of `added` after the last call of backlog_defer. */
+	uint64_t deferred;
+	/* The value of `added` after the last message with a TTL. */
+	uint64_t expiring;
+	/* The id of the daemon's journal that gets every message in `numbers`,
+	 * or 0 if no single journal does. */
 	uint64_t journal;
-	uint64_t abandoned; /* part of `confirmed`: outcome unknown */
-	/* Copies of the deferred ones among those, for a daemon that returns.
-	 */
+	/* How many messages were given up with an unknown outcome. They also
+	 * count in `confirmed`. */
+	uint64_t abandoned;
+	/* Copies of the FRAME_DEFERRED messages that were given up. They go to
+	 * the next daemon, which may be able to restore them. */
 	struct buf orphans;
 };
 
 void backlog_free(struct backlog *b);
 bool backlog_is_full(const struct backlog *b);
 enum err MUST_CHECK backlog_add(struct backlog *b, const struct line *l);
-/* The same for a message that nobody waits for; see FRAME_DEFERRED. */
+/* Adds a message whose acknowledgement no caller waits for. The daemon may send
+ * it before writing it to the journal (FRAME_DEFERRED). */
 enum err MUST_CHECK backlog_defer(struct backlog *b, const struct line *l);
-/* Appends the next frames for the daemon; none while any are in doubt, which
- * keeps the order. */
+/* Appends the next unsent frames to *out. To keep the order of messages, it
+ * appends nothing while the outcome of an earlier connection's is unknown. */
 void backlog_send(struct backlog *b, struct buf *out);
 /* Records the journal id of a `numbered` receipt. Call it before
  * backlog_receipt, and also if the receipt has no ranges. */
 void backlog_note_journal(struct backlog *b, uint64_t journal);
-/* Applies one range of a receipt. False if inconsistent, or out of memory. */
+/* Applies one range of sequence numbers from a daemon's receipt. Returns false
+ * if it numbers more messages than were sent, or when out of memory. */
 bool backlog_receipt(struct backlog *b, enum receipt_state state,
 		     const struct range *r);
-/* Marks the numbered messages as in doubt, because the connection has ended. */
+/* Records that the connection has ended. Sending pauses until the next daemon
+ * has reported the outcome of the messages that have sequence numbers. */
 void backlog_disconnect(struct backlog *b);
-/* Appends a copy of each deferred message in doubt, with its numbers. If the
- * daemon takes none (`out` is NULL), makes sure that it does not mistake them
- * for unsent messages. Call it once for each connection. */
+/* Appends a copy of each unacknowledged FRAME_DEFERRED message, with its
+ * sequence number, for a restarted daemon to restore. Call it once for each
+ * connection. Pass NULL for a daemon that accepts no copies: the journal id is
+ * then changed, so that the daemon cannot report such messages as unsent. */
 void backlog_copy(struct backlog *b, struct buf *out);
-/* Returns the ranges to ask the next daemon about; valid until a change. */
+/* Returns the ranges of messages whose outcome the next daemon must be asked
+ * for. The list is valid until the backlog changes. */
 struct range_list backlog_doubts(const struct backlog *b);
 
 #endif

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define QUEUE_BYTES 66560 /* 64 KiB of data, and their topics */
+#define QUEUE_BYTES 66560 /* 64 KiB of message data, plus topics */
 
 struct queue {
 	size_t n, used;
@@ -17,25 +17,27 @@ struct queue {
 /* Two queues swap roles: senders append to `filling` while `draining` is
  * published, so appending does not wait for the sink. */
 struct burst {
-	struct job job; /* must be first */
+	struct job job; /* must be first: the worker casts the job to a burst */
 	struct pool *pool;
 	burst_sink *sink;
 	void *ctx;
-	atomic_size_t queued; /* in both queues */
+	atomic_size_t queued; /* number of messages in both queues */
 	/* When the last call with a small message returned, and the estimated
 	 * time to publish one such message directly. */
 	_Atomic int64_t returned_us, cost_us;
 
-	struct mutex drain_mu; /* drain.mu: serializes draining */
+	struct mutex drain_mu; /* lets one thread at a time drain (drain.mu) */
 	struct queue *draining;
-	struct mutex mu; /* burst.mu */
+	struct mutex mu; /* guards `filling` and `scheduled` (burst.mu) */
 	struct queue *filling;
-	bool scheduled;         /* the worker is submitted or running */
-	struct queue queues[2]; /* last, so unused pages stay untouched */
+	bool scheduled; /* the worker is submitted or running */
+	/* The last field, so that burst_new need not touch these pages, and
+	 * unused ones take no memory. */
+	struct queue queues[2];
 };
 
 /* Passes the draining queue to the sink, and keeps any unsent messages. */
-static enum err empty_locked(struct burst *b) NEEDS(b->drain_mu)
+static enum err flush_queue_locked(struct burst *b) NEEDS(b->drain_mu)
 {
 	struct queue *q = b->draining;
 	size_t sent = 0;
@@ -52,7 +54,7 @@ static enum err empty_locked(struct burst *b) NEEDS(b->drain_mu)
 static enum err drain_locked(struct burst *b) NEEDS(b->drain_mu)
 {
 	struct queue *empty = b->draining;
-	enum err e = empty_locked(b);
+	enum err e = flush_queue_locked(b);
 
 	if (e != ERR_OK)
 		return e;
@@ -61,7 +63,7 @@ static enum err drain_locked(struct burst *b) NEEDS(b->drain_mu)
 	b->draining = b->filling;
 	b->filling = empty;
 	mutex_unlock(&b->mu);
-	return empty_locked(b);
+	return flush_queue_locked(b);
 }
 
 enum err burst_drain(struct burst *b)
@@ -77,8 +79,8 @@ enum err burst_drain(struct burst *b)
 }
 
 /* Drains until the queue stays empty or the sink fails. `scheduled` is cleared
- * under the same lock as enqueue takes, so no wakeup is lost. */
-static void work(struct job *job, struct waker *w, bool stopped)
+ * under the lock that enqueue_message takes, so no wakeup is lost. */
+static void run_drain_job(struct job *job, struct waker *w, bool stopped)
 {
 	struct burst *b = (struct burst *)(void *)job;
 
@@ -91,7 +93,7 @@ static void work(struct job *job, struct waker *w, bool stopped)
 	}
 }
 
-static const char *copy(struct queue *q, const void *bytes, size_t n)
+static const char *copy_into_queue(struct queue *q, const void *bytes, size_t n)
 {
 	q->used += n;
 	return n > 0 ? memcpy(q->bytes + q->used - n, bytes, n) : "";
@@ -99,7 +101,7 @@ static const char *copy(struct queue *q, const void *bytes, size_t n)
 
 /* Copies the message to the queue and wakes the worker; if that fails, drains
  * on this thread. Returns false if the queue is full. */
-static bool enqueue(struct burst *b, const struct line *l)
+static bool enqueue_message(struct burst *b, const struct line *l)
 {
 	struct queue *q;
 	bool fits, wakes;
@@ -111,21 +113,22 @@ static bool enqueue(struct burst *b, const struct line *l)
 	wakes = fits && !b->scheduled;
 	if (fits) {
 		q->lines[q->n] = *l;
-		q->lines[q->n].text = copy(q, l->text, l->bytes);
-		q->lines[q->n++].topic.at = copy(q, l->topic.at, l->topic.n);
+		q->lines[q->n].text = copy_into_queue(q, l->text, l->bytes);
+		q->lines[q->n++].topic.at =
+			copy_into_queue(q, l->topic.at, l->topic.n);
 		b->queued++;
 		b->scheduled = true;
 	}
 	mutex_unlock(&b->mu);
 	if (wakes && pool_submit(b->pool, &b->job) != ERR_OK)
-		work(&b->job, NULL, false);
+		run_drain_job(&b->job, NULL, false);
 	return fits;
 }
 
 /* Updates the estimated cost of publishing directly. It falls at once, but
  * rises by only 1 us per call, because a slow call may just have been
  * preempted. */
-static void note_cost(struct burst *b, int64_t began_us)
+static void update_cost_estimate(struct burst *b, int64_t began_us)
 {
 	int64_t now_us = clock_us(), cost_us = now_us - began_us;
 
@@ -144,7 +147,8 @@ enum err burst_send(struct burst *b, const struct line *v, size_t n,
 	 * shorter than publishing it would take. A sender that finds the queue
 	 * full drains it, which is the backpressure. */
 	if (small && (b->queued > 0 || now_us - b->returned_us < b->cost_us)) {
-		for (; e == ERR_OK && !enqueue(b, v); now_us = clock_us())
+		for (; e == ERR_OK && !enqueue_message(b, v);
+		     now_us = clock_us())
 			e = burst_drain(b);
 		atomic_store_explicit(&b->returned_us, now_us,
 				      memory_order_relaxed);
@@ -156,7 +160,7 @@ enum err burst_send(struct burst *b, const struct line *v, size_t n,
 	if (e == ERR_OK)
 		e = b->sink(b->ctx, v, n, sent);
 	if (small)
-		note_cost(b, now_us);
+		update_cost_estimate(b, now_us);
 	return e;
 }
 
@@ -176,7 +180,7 @@ struct burst *burst_new(burst_sink *sink, void *ctx)
 		free(b);
 		return NULL;
 	}
-	b->job.run = work;
+	b->job.run = run_drain_job;
 	b->sink = sink;
 	b->ctx = ctx;
 	b->draining = &b->queues[0];

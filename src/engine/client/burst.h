@@ -17,8 +17,9 @@ struct burst;
 typedef enum err burst_sink(void *ctx, const struct line *v, size_t n,
 			    size_t *sent);
 
-struct burst *burst_new(burst_sink *sink, void *ctx); /* NULL with errno */
-void burst_free(struct burst *b);                     /* accepts NULL */
+/* Returns a new, empty queue, or NULL with errno set. */
+struct burst *burst_new(burst_sink *sink, void *ctx);
+void burst_free(struct burst *b); /* does nothing if b is NULL */
 
 /* Publishes or queues the messages in the order of the calls, and counts them
  * in *sent. Only a single small message is queued, and only if may_queue is

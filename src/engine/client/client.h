@@ -1,7 +1,8 @@
-/* The client side of the protocol with a daemon (docs/protocol.md): sends it
- * the backlog, and passes its stream to a subscription. It outlives its
- * connections. One thread connects and calls client_tend; others publish and
- * wait, holding no lock. */
+/* The client side of the protocol with the local daemon (docs/protocol.md). It
+ * sends the program's messages from a backlog, and passes received messages to
+ * a subscription. A client survives reconnects. The supervising thread connects
+ * and calls client_tend; other threads publish and wait, and must hold no
+ * lock. */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
@@ -16,13 +17,19 @@ struct client;
 
 struct client_state {
 	bool connected;
-	uint16_t port;   /* of the last daemon; 0: none */
-	bool full;       /* the backlog is full */
-	bool queued;     /* the last acknowledgement was by a journal alone */
-	bool awaited;    /* but a distant neighbor may still answer */
+	uint16_t port; /* the port of the last daemon; 0 before the first */
+	bool full;     /* the backlog is full */
+	/* The last acknowledgement came from the daemon's journal, not a
+	 * neighbor. */
+	bool queued;
+	/* Qualifies `queued`: a distant neighbor may still acknowledge the
+	 * messages. */
+	bool awaited;
 	bool strips_ttl; /* the connected daemon is too old for TTLs */
-	bool blocked;    /* the backlog has a TTL, and so is held back */
-	/* when the daemon last said that it awaits a neighbor */
+	/* Sending is paused, because the daemon would strip a pending message's
+	 * TTL. */
+	bool blocked;
+	/* When the daemon last reported that it waits for a slow neighbor. */
 	int64_t held_ms;
 	/* Message counts, as in struct backlog. `unsent` counts those that no
 	 * daemon can have received. */
@@ -31,34 +38,42 @@ struct client_state {
 
 enum client_news {
 	CLIENT_FINE,
-	CLIENT_SILENT, /* the daemon has just exceeded [liveness] timeout */
+	/* A ping has just gone unanswered for [liveness] timeout. */
+	CLIENT_SILENT,
 	CLIENT_CLOSED
 };
 
-/* Uses config, sub and observer of `program`. NULL with errno. */
+/* Creates a client that uses the program's configuration, subscription and
+ * observer. Returns NULL with errno set on failure. */
 struct client *client_new(const struct member *program);
 void client_free(struct client *c);
 
-/* Returns the connection, for attach.h to open. Call client_begin next. */
+/* Returns the client's connection. The caller opens it with attach_daemon or
+ * attach_member, and then calls client_begin. */
 struct attach *client_link(struct client *c);
 void client_begin(struct client *c);
-/* Queues what is due and fills in the descriptors. Returns poll's timeout. */
+/* Prepares a poll: queues pending frames for the daemon, and fills in fds.
+ * Returns the timeout for poll, in milliseconds. */
 int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS]);
 enum client_news client_tend(struct client *c,
 			     const struct pollfd fds[CLIENT_FDS]);
 /* Asks the daemon to close the connection, after its last receipts. */
 void client_hang_up(struct client *c);
-/* Closes the connection without reading those receipts, so the daemon may still
- * publish messages that it was sent. */
+/* Closes the connection without reading the daemon's last receipts. The daemon
+ * may still publish messages that it was sent. */
 void client_close(struct client *c);
 
-/* Works like a poll of events_fd, but may return early; see client/input.h. */
+/* Polls events_fd, and may read the daemon's socket meanwhile. It can therefore
+ * return before events_fd is readable. */
 int client_wait_event(struct client *c, int events_fd, int timeout_ms);
 
-/* Adds to the backlog, without waiting. ERR_VERSION: see strips_ttl. */
+/* Adds messages to the backlog without waiting, and counts them in *sent.
+ * Returns ERR_VERSION at a message with a TTL if the daemon is too old for
+ * TTLs. */
 enum err MUST_CHECK client_send(struct client *c, const struct line *v,
 				size_t n, size_t *sent);
-bool client_is_full(const struct client *c); /* as of the last client_send */
+/* Returns whether the backlog was full after the last client_send. */
+bool client_is_full(const struct client *c);
 /* Waits until `count` messages are confirmed. Returns false at the deadline. */
 bool client_wait_confirmed(struct client *c, uint64_t count,
 			   int64_t deadline_ms);

@@ -10,14 +10,17 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define STEP_MS 50  /* waits check this often for a stop and a new route */
-#define ASK_MS 5000 /* interval of requests for an acknowledgement */
-/* A daemon or a new member needs this long, however short --wait is. */
+/* How often a wait checks whether it was stopped or the role has changed. */
+#define STEP_MS 50
+/* How often a publishing member asks its neighbors for an acknowledgement. */
+#define ASK_MS 5000
+/* The least time that a daemon or a new member gets to acknowledge a message,
+ * however short --wait is. */
 #define ANSWER_MS 2000
 
-/* --- the route --- */
+/* --- pinning the route while messages are published --- */
 
-static struct route hold(struct endpoint *e)
+static struct route hold_route(struct endpoint *e)
 {
 	mutex_lock(&e->mu);
 	while (e->frozen)
@@ -29,7 +32,7 @@ static struct route hold(struct endpoint *e)
 
 struct member *endpoint_hold(struct endpoint *e)
 {
-	return hold(e).member;
+	return hold_route(e).member;
 }
 
 void endpoint_release(struct endpoint *e)
@@ -62,7 +65,7 @@ void route_thaw(struct endpoint *e)
 	mutex_unlock(&e->mu);
 }
 
-/* --- state --- */
+/* --- reading the endpoint's state --- */
 
 bool endpoint_is_member(const struct endpoint *e)
 {
@@ -81,7 +84,7 @@ uint16_t endpoint_daemon(struct endpoint *e)
 
 struct balance endpoint_balance(struct endpoint *e)
 {
-	struct route r = hold(e);
+	struct route r = hold_route(e);
 	struct client_state s = client_state(e->client);
 	struct balance b = { .unsent = s.unsent + burst_queued(e->burst),
 			     .unconfirmed = s.added - s.confirmed - s.unsent +
@@ -136,32 +139,34 @@ void endpoint_trouble(struct endpoint *e, struct buf *out)
 	endpoint_release(e);
 }
 
-/* --- waiting --- */
+/* --- waiting for acknowledgements and neighbors --- */
 
-static int64_t next_step(int64_t deadline_ms)
+static int64_t next_check_time(int64_t deadline_ms)
 {
 	int64_t step_ms = clock_ms() + STEP_MS;
 
 	return deadline_ms < step_ms ? deadline_ms : step_ms;
 }
 
-/* Returns how many messages are confirmed. A member is replaced only after a
- * daemon has all of its messages. */
-static uint64_t wait_step(struct endpoint *e, const struct route *r,
-			  uint64_t count, int64_t step_ms)
+/* Waits for `count` acknowledged messages until the time step_ms, and returns
+ * how many there are. If the member has left meanwhile, all count as
+ * acknowledged, because it leaves only after a daemon has its messages. */
+static uint64_t wait_confirmed_briefly(struct endpoint *e,
+				       const struct route *r, uint64_t count,
+				       int64_t step_ms)
 {
 	if (!r->direct)
 		return client_wait_confirmed(e->client, count, step_ms)
 			       ? count
 			       : client_state(e->client).confirmed;
-	if (hold(e).number == r->number &&
+	if (hold_route(e).number == r->number &&
 	    !hub_wait_taken(r->member->hub, count, step_ms))
 		count = hub_outlook(r->member->hub).taken;
 	endpoint_release(e);
 	return count;
 }
 
-static bool is_overdue(struct endpoint *e, int64_t progress_ms)
+static bool is_ack_overdue(struct endpoint *e, int64_t progress_ms)
 {
 	int64_t now_ms = clock_ms();
 
@@ -189,9 +194,10 @@ int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms)
 	return INT64_MAX;
 }
 
-/* Returns until when a hold for a slow neighbor counts as progress. Programs
- * rely on a result within one wait for each unconfirmed message. */
-static int64_t hold_limit_ms(struct endpoint *e, int64_t now_ms)
+/* Returns the time until which the daemon's reports of a slow neighbor may
+ * restart the timeout. Programs rely on getting a result within wait_ms for
+ * each unacknowledged message. */
+static int64_t backpressure_deadline_ms(struct endpoint *e, int64_t now_ms)
 {
 	struct client_state s = client_state(e->client);
 	int64_t unconfirmed = (int64_t)(s.added - s.confirmed);
@@ -201,7 +207,8 @@ static int64_t hold_limit_ms(struct endpoint *e, int64_t now_ms)
 	return now_ms + (unconfirmed - 1) * e->o.profile->wait_ms;
 }
 
-/* count: of the client's messages, or on a direct route a seq. */
+/* Waits until the client's first `count` messages are acknowledged. If the
+ * member publishes directly, `count` is a sequence number of the member. */
 static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			       uint64_t count, struct patience w)
 {
@@ -210,14 +217,14 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 				     ? deadline_ms - progress_ms
 				     : e->o.profile->wait_ms;
 	int64_t limit_ms = progress_ms + role_grace_ms(timeout_ms);
-	int64_t hold_end_ms = hold_limit_ms(e, progress_ms), held_ms;
+	int64_t hold_end_ms = backpressure_deadline_ms(e, progress_ms), held_ms;
 	uint64_t confirmed, before = 0;
 
 	for (;;) {
 		int64_t due_ms = route_await_daemon(e, limit_ms);
 
-		confirmed = wait_step(e, r, count,
-				      next_step(MIN(due_ms, deadline_ms)));
+		confirmed = wait_confirmed_briefly(
+			e, r, count, next_check_time(MIN(due_ms, deadline_ms)));
 		if (confirmed >= count)
 			return ERR_OK;
 		if (confirmed > before)
@@ -231,15 +238,15 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 		if (!r->direct && client_state(e->client).blocked)
 			return ERR_VERSION;
 		if (deadline_ms != INT64_MAX ? clock_ms() >= deadline_ms
-					     : is_overdue(e, progress_ms))
+					     : is_ack_overdue(e, progress_ms))
 			return ERR_TIMEOUT;
 	}
 }
 
-static enum err wait_all(struct endpoint *e, struct patience w)
+static enum err wait_all_confirmed(struct endpoint *e, struct patience w)
 {
 	enum err err = burst_drain(e->burst);
-	struct route r = hold(e);
+	struct route r = hold_route(e);
 	uint64_t count = r.direct ? hub_ask_taken(r.member->hub)
 				  : client_state(e->client).added;
 
@@ -247,7 +254,8 @@ static enum err wait_all(struct endpoint *e, struct patience w)
 	return err == ERR_OK ? wait_confirmed(e, &r, count, w) : err;
 }
 
-/* Warns once if only readers can have acknowledged in place of a daemon. */
+/* Warns once if messages were acknowledged although no daemon is near, because
+ * they are then only in the memory of another receiving program. */
 static void warn_without_daemon(struct endpoint *e)
 {
 	struct member *me = endpoint_hold(e);
@@ -267,7 +275,7 @@ static void warn_without_daemon(struct endpoint *e)
 
 enum err endpoint_flush(struct endpoint *e, struct patience w)
 {
-	enum err err = wait_all(e, w);
+	enum err err = wait_all_confirmed(e, w);
 	uint64_t abandoned = client_state(e->client).abandoned;
 
 	if (w.cancel != NULL && *w.cancel)
@@ -298,9 +306,9 @@ enum err endpoint_wait_linked(struct endpoint *e)
 		deadline_ms -= lookup_delay_ms();
 	while (!e->stopped) {
 		struct member *me = endpoint_hold(e);
-		bool linked =
-			me == NULL ||
-			hub_wait_neighbor(me->hub, next_step(deadline_ms));
+		bool linked = me == NULL ||
+			      hub_wait_neighbor(me->hub,
+						next_check_time(deadline_ms));
 
 		endpoint_release(e);
 		if (linked)
@@ -323,8 +331,9 @@ void endpoint_stop(struct endpoint *e)
 
 /* --- publishing --- */
 
-/* Waits while too much is unconfirmed, on either kind of route. */
-static enum err wait_room(struct endpoint *e, const atomic_bool *cancel)
+/* Waits while too many messages are unacknowledged or a send queue is full. */
+static enum err wait_for_send_room(struct endpoint *e,
+				   const atomic_bool *cancel)
 {
 	struct patience w = { .deadline_ms = INT64_MAX, .cancel = cancel };
 	struct client_state s;
@@ -332,12 +341,12 @@ static enum err wait_room(struct endpoint *e, const atomic_bool *cancel)
 
 	if (publisher_is_ahead(e->me->config, e->ahead_messages,
 			       e->ahead_bytes) &&
-	    (err = wait_all(e, w)) == ERR_OK)
+	    (err = wait_all_confirmed(e, w)) == ERR_OK)
 		e->ahead_messages = e->ahead_bytes = 0;
 	if (!e->congested)
 		return err;
 	e->congested = false;
-	if (hold(e).direct)
+	if (hold_route(e).direct)
 		hub_wait_room(e->me->hub);
 	endpoint_release(e);
 	while (err == ERR_OK && (s = client_state(e->client)).full)
@@ -348,9 +357,11 @@ static enum err wait_room(struct endpoint *e, const atomic_bool *cancel)
 	return err;
 }
 
-/* Counts direct messages. It requests an acknowledgement every ASK_MS, even
- * below the limit, because a stop leaves no time to confirm hours of them. */
-static void count_ahead(struct endpoint *e, const struct line *v, size_t n)
+/* Counts messages that the member publishes directly. Requests an
+ * acknowledgement every ASK_MS even if few are pending, because a shutdown
+ * leaves no time to confirm hours of messages. */
+static void count_unacknowledged(struct endpoint *e, const struct line *v,
+				 size_t n)
 {
 	if (e->ahead_messages > 0 && clock_ms() >= e->ask_ms) {
 		(void)hub_ask_taken(e->me->hub);
@@ -362,8 +373,8 @@ static void count_ahead(struct endpoint *e, const struct line *v, size_t n)
 
 enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
 {
-	count_ahead(e, v, n);
-	return wait_room(e, NULL);
+	count_unacknowledged(e, v, n);
+	return wait_for_send_room(e, NULL);
 }
 
 enum err route_publish(void *endpoint, const struct line *v, size_t n,
@@ -374,8 +385,8 @@ enum err route_publish(void *endpoint, const struct line *v, size_t n,
 	enum err err;
 	bool full;
 
-	if (hold(e).direct) {
-		count_ahead(e, v, n);
+	if (hold_route(e).direct) {
+		count_unacknowledged(e, v, n);
 		err = publisher_send_lines(e->me, v, n, false, &said);
 		*sent = (size_t)(said.last + 1 - said.first);
 		full = !hub_has_room(e->me->hub);
@@ -393,7 +404,7 @@ enum err route_publish(void *endpoint, const struct line *v, size_t n,
 enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
 		       size_t *sent)
 {
-	enum err err = e->stopped ? ERR_STOPPED : wait_room(e, NULL);
+	enum err err = e->stopped ? ERR_STOPPED : wait_for_send_room(e, NULL);
 
 	*sent = 0;
 	if (err != ERR_OK)
@@ -414,7 +425,8 @@ enum err endpoint_try_send(struct endpoint *e, const struct line *v, size_t n,
 
 enum err endpoint_wait_room(struct endpoint *e, const atomic_bool *cancel)
 {
-	(void)hold(e); /* waits for a change of the route */
+	/* Wait until any change between client and member has finished. */
+	(void)hold_route(e);
 	endpoint_release(e);
-	return wait_room(e, cancel);
+	return wait_for_send_room(e, cancel);
 }

@@ -7,54 +7,68 @@
 #include "engine/client/client.h"
 #include "engine/client/endpoint.h"
 
-/* Where messages are published. It changes only while no thread holds it. */
+/* The path that published messages take. It changes only while no thread is
+ * between endpoint_hold and endpoint_release. */
 struct route {
-	struct member *member; /* NULL: none runs */
-	/* True: through the member itself. False: through the client, which is
-	 * connected to a daemon, or to a member that took over its backlog. */
+	struct member *member; /* the running member, or NULL if none runs */
+	/* If true, messages go straight to the member. Otherwise they go
+	 * through the client, which is connected to a daemon or to the
+	 * program's own member. */
 	bool direct;
-	unsigned number; /* grows with each change */
+	unsigned number; /* incremented whenever the route changes */
 };
 
 struct endpoint {
 	struct endpoint_options o;
-	struct member *me; /* o.upkeep->me */
+	struct member *me; /* the program's own member, running or not */
 	struct client *client;
 	struct burst *burst;
 	atomic_bool congested; /* a neighbor's queue or the backlog was full */
 	_Atomic enum role role;
-	_Atomic int64_t role_ms;   /* since when it has that role */
-	_Atomic uint64_t reported; /* abandoned messages already reported */
+	_Atomic int64_t role_ms; /* when `role` last changed */
+	/* How many messages of unknown outcome endpoint_flush has already
+	 * reported. */
+	_Atomic uint64_t reported;
 	atomic_bool stopped;
-	atomic_bool gave_up; /* on a daemon, and has not warned of it */
-	/* Published directly since the last complete acknowledgement: */
+	/* The member has stopped waiting for a daemon's acknowledgement, and
+	 * has not yet logged the warning. */
+	atomic_bool gave_up;
+	/* How much the member has published directly since a sender last waited
+	 * for all acknowledgements. */
 	_Atomic uint64_t ahead_messages, ahead_bytes;
 	_Atomic int64_t ask_ms;
 
-	struct mutex mu; /* route.mu */
+	struct mutex mu; /* guards `holders` and `frozen` (route.mu) */
 	struct cond changed;
 	struct route route;
 	unsigned holders;
-	atomic_bool frozen; /* new holders wait */
+	/* The route is being changed, so endpoint_hold blocks. */
+	atomic_bool frozen;
 
-	/* Owned by the supervising thread: */
-	struct local *local; /* the member's end of the client's connection */
+	/* Only the supervising thread uses the fields below. */
+	/* The server side of the client's connection to the program's own
+	 * member. */
+	struct local *local;
 	int stop_fd;
 	bool started, ending;
-	bool warned;           /* of an ignored setting */
-	int64_t unreserved_ms; /* the last check with nothing withheld */
-	int64_t look_ms;       /* when to decide again */
-	int64_t retry_ms;      /* after a failed join */
+	bool warned; /* the warning about an ignored setting was given */
+	/* When a check last found none of the program's settings reserved for a
+	 * daemon. */
+	int64_t unreserved_ms;
+	int64_t role_check_ms; /* when to choose the role again */
+	int64_t retry_ms;      /* earliest time to retry a failed join */
 };
 
-/* Blocks new holders of the route, and waits for the current ones until the
- * deadline. Returns false if one remains. Call route_thaw either way. */
+/* Blocks new calls of endpoint_hold, and waits until all holders have released
+ * the route. Returns false at the deadline. Call route_thaw either way. */
 bool route_freeze(struct endpoint *e, int64_t deadline_ms);
 void route_thaw(struct endpoint *e);
-/* Lets standbys acknowledge once the daemon's grace period or limit_ms has
- * passed. Returns when that is due, or INT64_MAX. */
+/* A new member may at first insist on a daemon's acknowledgement. This lets
+ * other programs acknowledge too, once the daemon's grace period or the time
+ * limit_ms has passed. Returns when to call again, or INT64_MAX. */
 int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms);
-/* The burst's sink. */
+/* Publishes messages through the member or the client, whichever is in use,
+ * without waiting for room. This is the endpoint's burst_sink. */
 enum err route_publish(void *endpoint, const struct line *v, size_t n,
 		       size_t *sent);
 /* Appends the path of the daemon's socket, with `*` for an unknown port. */

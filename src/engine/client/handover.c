@@ -7,13 +7,17 @@
 #include <poll.h>
 
 #define QUESTION_RANGES 128
-#define ASK_MS 50 /* retry: no reply comes for messages in flight */
+/* How often to repeat the question. The daemon does not reply about messages
+ * that are still on their way to it. */
+#define ASK_MS 50
 #define PATIENCE_MS 500
-/* The daemon confirms what it evicted or skipped only after a second. */
+/* Longer than the second that the daemon takes to confirm messages that it has
+ * evicted or skipped. */
 #define EVICTED_MS 1300
 
-/* Asks the daemon about the first ranges. Returns how many it confirms. */
-static size_t ask(struct attach *a, struct range *v, size_t n)
+/* Asks the daemon whether it has the first message ranges of v. Returns how
+ * many ranges it confirms completely. */
+static size_t ask_daemon_for_ranges(struct attach *a, struct range *v, size_t n)
 {
 	int64_t deadline_ms = clock_ms() + ASK_MS;
 	size_t done = 0;
@@ -35,14 +39,17 @@ static size_t ask(struct attach *a, struct range *v, size_t n)
 		}
 		message_clear(&f.m);
 	}
-	if (done == 0) /* also if the connection has ended */
+	/* Without progress, sleep until the deadline, so that the caller does
+	 * not spin on a closed connection. */
+	if (done == 0)
 		poll(NULL, 0, clock_left(deadline_ms));
 	return done;
 }
 
-/* Returns the deadline for the next confirmation. It is short if the consumer
- * lags, because that still needs the messages that only this store holds. */
-static int64_t deadline(struct member *me)
+/* Returns the deadline for the daemon's next confirmation. It is shorter if the
+ * program's consumer lags, because the consumer still needs messages that the
+ * daemon has evicted, so the handover should fail. */
+static int64_t confirmation_deadline(struct member *me)
 {
 	bool lags = me->sub != NULL && !sub_is_current(me->sub);
 
@@ -51,7 +58,7 @@ static int64_t deadline(struct member *me)
 
 bool handover(struct member *me, struct attach *daemon)
 {
-	int64_t deadline_ms = deadline(me);
+	int64_t deadline_ms = confirmation_deadline(me);
 	struct buf held = { 0 };
 	size_t n = 0, done = 0;
 	struct range *v;
@@ -64,11 +71,11 @@ bool handover(struct member *me, struct attach *daemon)
 			v[n++] = v[i];
 	for (bool dialed = false; done < n && clock_ms() < deadline_ms &&
 				  !sock_is_readable(daemon->stop_fd);) {
-		size_t more = ask(daemon, v + done, n - done);
+		size_t more = ask_daemon_for_ranges(daemon, v + done, n - done);
 
 		done += more;
 		if (more > 0)
-			deadline_ms = deadline(me);
+			deadline_ms = confirmation_deadline(me);
 		else if (!dialed)
 			hub_dial(me->hub, &daemon->daemon.addr);
 		dialed |= more == 0;

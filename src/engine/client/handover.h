@@ -6,9 +6,9 @@
 #include "engine/client/attach.h"
 #include "engine/member/member.h"
 
-/* Links the member to the daemon, and waits up to 1.3 s without
- * progress. Returns whether the daemon has all that the member held at the
- * call. */
+/* Waits until the daemon has every message that the member holds now, and
+ * connects the two if needed. Returns false after at most 1.3 s without
+ * progress. */
 bool handover(struct member *me, struct attach *daemon);
 
 #endif

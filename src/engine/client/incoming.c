@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 
-#define HOLES_MAX 256 /* in one request */
+#define HOLES_MAX 256 /* most ranges of missing messages in one request */
 
 bool incoming_deliver(struct incoming *in)
 {
@@ -24,8 +24,9 @@ bool incoming_deliver(struct incoming *in)
 	return true;
 }
 
-static void put_each(struct incoming *in, const struct range_list *list,
-		     struct sub_event e)
+static void queue_event_per_range(struct incoming *in,
+				  const struct range_list *list,
+				  struct sub_event e)
 {
 	for (size_t i = 0; i < list->n; i++) {
 		e.range = list->v[i];
@@ -33,14 +34,15 @@ static void put_each(struct incoming *in, const struct range_list *list,
 	}
 }
 
-static void on_have(struct incoming *in, const struct msg_have *m)
+static void on_have_frame(struct incoming *in, const struct msg_have *m)
 {
 	struct sub_event e = { .kind = m->more ? SUB_BEHIND : SUB_CURRENT };
 
 	in->age_ms = (int64_t)m->age_ms;
 	if (m->says_fetching)
 		sub_set_fetching(in->sub, m->fetching);
-	put_each(in, &m->ranges, (struct sub_event){ .kind = SUB_SKIPPED });
+	queue_event_per_range(in, &m->ranges,
+			      (struct sub_event){ .kind = SUB_SKIPPED });
 	for (size_t i = 0; i < m->ages.n; i++) {
 		const struct run_ages *a = &m->ages.v[i];
 		struct range all = { a->run, 1, a->stamps[a->n - 1].seq };
@@ -56,22 +58,22 @@ static void on_have(struct incoming *in, const struct msg_have *m)
 		in->skip &= m->more;
 }
 
-static void on_control(struct incoming *in, const struct message *m)
+static void on_control_frame(struct incoming *in, const struct message *m)
 {
 	struct sub_event e = { .kind = SUB_GAP };
 
 	if (m->type == MSG_HAVE) {
-		on_have(in, &m->have);
+		on_have_frame(in, &m->have);
 	} else if (m->type == MSG_NOT_FOUND) {
 		e.claim = m->not_found.claim;
 		e.evicted = m->not_found.evicted;
-		put_each(in, &m->not_found.ranges, e);
+		queue_event_per_range(in, &m->not_found.ranges, e);
 	} else if (m->type == MSG_RECEIPT &&
 		   (m->receipt.state == RECEIPT_NUMBERED ||
 		    m->receipt.state == RECEIPT_DROPPED)) {
 		e.kind = m->receipt.state == RECEIPT_NUMBERED ? SUB_OWN
 							      : SUB_NOT_OWN;
-		put_each(in, &m->receipt.ranges, e);
+		queue_event_per_range(in, &m->receipt.ranges, e);
 	}
 }
 
@@ -88,7 +90,7 @@ bool incoming_frame(struct incoming *in, struct frame *f)
 		return false;
 	if (m->type == MSG_MESSAGE)
 		return gather_add(&in->gather, f->bytes, &f->head, &m->message);
-	on_control(in, m);
+	on_control_frame(in, m);
 	return true;
 }
 

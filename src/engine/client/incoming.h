@@ -1,6 +1,6 @@
-/* The receiving half of a client: turns the frames of a daemon's stream into
- * events of a subscription, asks about holes, and pauses the stream while the
- * queue is more than half full. One thread. */
+/* The receiving half of a client. It turns the daemon's frames into events of a
+ * subscription, requests missing messages, and pauses the stream while the
+ * subscription's queue is more than half full. Not thread-safe. */
 #ifndef CLIENT_INCOMING_H
 #define CLIENT_INCOMING_H
 
@@ -11,17 +11,21 @@
 struct incoming {
 	struct sub *sub;
 	struct gather gather;
-	bool verified;  /* the daemon checks signatures */
-	bool skip;      /* the history has yet to be skipped */
-	bool paused;    /* on this connection */
-	int64_t age_ms; /* the minimum age of the Messages that follow */
+	bool verified; /* the daemon checks signatures */
+	bool skip;     /* the daemon has yet to skip its stored messages */
+	bool paused;   /* the daemon was asked to pause its stream */
+	/* The minimum age of the next messages, as the daemon's last Have
+	 * stated it. */
+	int64_t age_ms;
 };
 
-/* These two return false when out of memory. Messages are gathered into batches
- * until incoming_deliver, which must be called before more bytes are read. */
+/* incoming_frame collects messages into a batch, and incoming_deliver passes
+ * the batch to the subscription. Deliver before reading from the socket again.
+ * Both return false when out of memory. */
 bool incoming_frame(struct incoming *in, struct frame *f);
 bool incoming_deliver(struct incoming *in);
-/* Sends Prune or Graft when the level of the queue calls for it. */
+/* Pauses the daemon's stream (Prune) when the subscription's queue fills up,
+ * and resumes it (Graft) when the queue has room again. */
 void incoming_pace(struct incoming *in, struct framed *conn);
 void incoming_ask(struct incoming *in, struct framed *conn);
 

@@ -3,7 +3,9 @@
 #include <sys/param.h>
 
 #define FALLBACK_MS 2000
-#define GRACE_MIN_MS 10 /* shorter timeouts only poll */
+/* A timeout below this is only a status check, and must not end the daemon's
+ * grace period. */
+#define GRACE_MIN_MS 10
 #define GRACE_MAX_MS 10000
 
 enum role role_next(enum role now, const struct situation *s)

@@ -1,5 +1,6 @@
-/* Whether a pipeline or library handle is a client of the local daemon or a
- * member of the network. peer(1) states the conditions. Pure. */
+/* Decides whether a pipeline or library handle is a client of the local daemon
+ * or a member of the network. peer(1) states the conditions. No I/O happens
+ * here. */
 #ifndef CLIENT_ROLE_H
 #define CLIENT_ROLE_H
 
@@ -10,33 +11,38 @@ enum role {
 	ROLE_STARTING,
 	ROLE_CLIENT,
 	ROLE_MEMBER,
-	ROLE_WAITING, /* for a daemon */
-	ROLE_CUT_OFF, /* the same, for longer than --wait */
+	ROLE_WAITING, /* waiting for a daemon to start or restart */
+	ROLE_CUT_OFF, /* still waiting for a daemon after --wait has passed */
 	ROLE_REFUSED,
-	ROLE_LIMITED /* it only reads values, through the socket for readers */
+	ROLE_LIMITED /* only reads values, through the read-only socket */
 };
 
 /* The suitability of a local daemon, from worst to best. */
 enum daemon_offer {
-	OFFER_NONE,    /* none answers */
-	OFFER_UNFIT,   /* no permission, another network, or less security */
-	OFFER_PARTIAL, /* it would ignore a setting of the program */
+	OFFER_NONE, /* no daemon answers */
+	/* The daemon denies this user, is in another network, or is less
+	 * secure. */
+	OFFER_UNFIT,
+	OFFER_PARTIAL, /* the daemon would ignore a setting of the program */
 	OFFER_FULL
 };
 
 struct situation {
-	bool pinned; /* its options ask for a member */
+	bool pinned; /* the program's options rule out using a daemon */
 	bool can_join;
 	enum daemon_offer offer;
-	bool handed_over; /* the daemon holds all that this member holds */
+	bool handed_over; /* the daemon has all of this member's messages */
 	bool grace_over;  /* the daemon has had time to restart */
 	bool wait_over;
-	bool may_read; /* the socket for readers admits it, and that suffices */
+	/* The daemon grants read-only access to values, and the program can
+	 * start with that. */
+	bool may_read;
 };
 
 enum role role_next(enum role now, const struct situation *s);
-/* Returns how long a member waits for a daemon's acknowledgement. The rest of
- * the timeout is left for a standby's. */
+/* Returns the part of a timeout in which a member waits for a daemon's
+ * acknowledgement. In the rest, another program's acknowledgement counts
+ * too. */
 int64_t role_grace_ms(int64_t timeout_ms);
 
 #endif

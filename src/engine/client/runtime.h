@@ -1,6 +1,6 @@
 /* Starts and stops a program's part in the network. bin/peer and the library
  * both run on it: as a client of the local daemon, or with a member of their
- * own, which starts and stops here as the daemon goes and comes.
+ * own, which runs while no daemon is usable.
  *
  *     runtime_open     chooses the role, and opens sockets and files
  *     runtime_start    starts the member's threads
@@ -8,9 +8,9 @@
  *     runtime_stop     leaves the network
  *     runtime_free
  *
- * One thread at a time calls these functions, and gets the calls. Errors are
- * ERR_CONFIG, those of endpoint_choose, or a failure of the system, with errno
- * for ERR_SYSTEM. *why gets the reason, in one line. */
+ * One thread at a time calls these functions, and the callbacks run on it.
+ * Errors are ERR_CONFIG, those of endpoint_choose, or a failure of the system,
+ * with errno set for ERR_SYSTEM. *why gets the reason, in one line. */
 #ifndef CLIENT_RUNTIME_H
 #define CLIENT_RUNTIME_H
 
@@ -19,21 +19,27 @@
 #include "io/transport/distance.h"
 
 #define RUNTIME_FDS (ENDPOINT_FDS + 1)
-#define RUNTIME_LEAVE_MS (1000 + distance_ms(3)) /* for a member to leave */
+/* How long a member may take to leave the network. */
+#define RUNTIME_LEAVE_MS (1000 + distance_ms(3))
 
-/* The pointers outlive the runtime. All functions but `notify` may be NULL. */
+/* Everything that these fields point to must outlive the runtime. All callbacks
+ * except `notify` may be NULL. */
 struct runtime_options {
 	const struct profile *profile;
 	struct sub *sub;
-	struct log *log; /* or NULL */
+	struct log *log; /* may be NULL */
 	struct observer observer;
-	struct resume_options resume; /* for since_last */
-	const atomic_bool *cancel;    /* ends runtime_open; or NULL */
-	bool uses_values;             /* see endpoint_options */
+	/* The checkpoint's options, used only if the profile has since_last. */
+	struct resume_options resume;
+	/* Optional flag that cancels runtime_open when it is set. */
+	const atomic_bool *cancel;
+	/* The program may start even if it gets only read access to values. */
+	bool uses_values;
 	void *ctx;
 
-	/* Runs once the member has a port, but no thread. *why: see
-	 * member_open. */
+	/* Called when the member has bound its port, before its threads start.
+	 * May append warning lines to *why, followed by the reason for an
+	 * error. */
 	enum err (*opened)(void *ctx, struct buf *why);
 	/* Called when the member runs, but accepts no connection yet. */
 	enum err (*started)(void *ctx);
@@ -42,35 +48,41 @@ struct runtime_options {
 	 * program ends its threads that use the member. */
 	bool (*leaving)(void *ctx, bool stopped);
 
-	/* As in struct endpoint_options. */
+	/* These two callbacks are passed on to struct endpoint_options. */
 	void (*release)(void *ctx);
 	void (*notify)(void *ctx, enum notice what, const char *text);
 };
 
-/* Zero-initialize it. */
+/* The caller zero-initializes this struct before runtime_open. */
 struct runtime {
-	struct member member; /* must be first */
-	atomic_bool attached; /* the member does not run at present */
+	struct member member; /* must be first: it is cast to the runtime */
+	/* The program relies on a daemon; its own member is not running. */
+	atomic_bool attached;
 	struct endpoint *endpoint;
-	struct resume *resume;     /* NULL without since_last */
-	struct upkeep upkeep;      /* owns what member.config points to */
-	struct node_options start; /* with the checkpoint, until the start */
+	struct resume *resume; /* the checkpoint; NULL without since_last */
+	struct upkeep upkeep;  /* owns what member.config points to */
+	/* The node's start options. They point to the checkpoint's ranges,
+	 * which runtime_start frees. */
+	struct node_options start;
 	struct runtime_options o;
 };
 
-/* May wait for a daemon, and for name look-ups. Call runtime_free even after an
- * error. */
+/* Chooses the role, and opens sockets and files. May wait for a daemon and for
+ * DNS look-ups. Call runtime_free even after an error. */
 enum err MUST_CHECK runtime_open(struct runtime *r,
 				 const struct runtime_options *o,
 				 struct buf *why);
-/* A readable stop_fd ends the waits for a daemon's answer; it may be -1. Call
- * runtime_stop even after an error. */
+/* Starts the member's threads, if the program is a member. Waits for a daemon's
+ * answer end when stop_fd becomes readable; it may be -1. Call runtime_stop
+ * even after an error. */
 enum err MUST_CHECK runtime_start(struct runtime *r, int stop_fd,
 				  struct buf *why);
-/* Before and after each poll; the first returns its timeout. */
+/* Call runtime_watch before each poll, to get its descriptors and timeout, and
+ * runtime_tend after it. */
 int runtime_watch(struct runtime *r, struct pollfd fds[RUNTIME_FDS]);
 void runtime_tend(struct runtime *r, const struct pollfd fds[RUNTIME_FDS]);
-/* Closes the connection, or has the member leave by the deadline. */
+/* Disconnects from the daemon, or makes the program's member leave the network
+ * by the deadline. */
 void runtime_stop(struct runtime *r, int64_t deadline_ms);
 /* Writes the rest of the checkpoint, once the consumer has ended. */
 void runtime_end_checkpoint(struct runtime *r);

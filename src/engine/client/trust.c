@@ -23,7 +23,9 @@
 #define GROUPS_MAX 1024
 #define ACL_ENTRIES_MAX 64
 #define LINKS_MAX 8
-#define KEY_CHANGE_S 15 /* includes the restart of a service */
+/* How long a daemon may take to load a replaced key file, including a
+ * restart. */
+#define KEY_CHANGE_S 15
 
 /* The tags of system.posix_acl_access that name a user or a group. */
 enum { TAG_USER = 0x02, TAG_OWNING_GROUP = 0x04, TAG_GROUP = 0x08 };
@@ -41,10 +43,10 @@ static uid_t owner_of(const char *path)
 	return st.st_uid;
 }
 
-/* Only root creates entries in /run, so the owner of a service's directory
- * there is root's choice. That service may get its key as a credential, and a
- * client may have a copy of the key: then no key file names the daemon's user.
- */
+/* Returns whether `path` is a directory of uid directly in /run. Only root
+ * creates entries there, so root has chosen that user. This identifies a daemon
+ * that owns no key file, because it gets its key as a service credential or the
+ * client uses a copy. */
 static bool owns_service_directory(uid_t uid, const char *path)
 {
 	char *real = realpath(path, NULL);
@@ -74,8 +76,8 @@ static bool is_in_group(int fd, const struct ucred *peer, gid_t group)
 
 /* Returns whether the process behind fd may read a file, or enter a directory,
  * that is closed to other users: as its owner, by its group or by its ACL. */
-static bool is_admitted(int fd, const struct ucred *peer, const char *path,
-			const struct stat *st)
+static bool peer_has_private_access(int fd, const struct ucred *peer,
+				    const char *path, const struct stat *st)
 {
 	unsigned right = S_ISDIR(st->st_mode) ? S_IXOTH : S_IROTH;
 	struct {
@@ -91,7 +93,9 @@ static bool is_admitted(int fd, const struct ucred *peer, const char *path,
 		return false;
 	if (st->st_uid == peer->uid)
 		return true;
-	if ((st->st_mode & (right << 3)) == 0) /* with an ACL: its mask */
+	/* Check the group bits, which are the ACL's mask if the file has an
+	 * ACL. */
+	if ((st->st_mode & (right << 3)) == 0)
 		return false;
 	size = getxattr(path, "system.posix_acl_access", &acl, sizeof acl);
 	if (size < (ssize_t)sizeof acl.version)
@@ -113,7 +117,8 @@ static bool is_admitted(int fd, const struct ucred *peer, const char *path,
 
 /* Returns whether the process behind fd may read the key file, or enter the
  * directory that hides it from this user. Follows symbolic links. */
-static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
+static bool peer_can_access_key(int fd, const struct ucred *peer,
+				const char *key_file)
 {
 	char path[PATH_MAX], target[PATH_MAX], *at = strcpy(path, key_file);
 	struct stat st;
@@ -137,16 +142,16 @@ static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
 		memcpy(at + keep, target, (size_t)n);
 		at[keep + (size_t)n] = '\0';
 	}
-	return is_admitted(fd, peer, at, &st);
+	return peer_has_private_access(fd, peer, at, &st);
 }
 
 /* Returns whether root has given the process behind fd both access to the key
  * and the control directory. Neither proves enough alone: a group such as
  * ssl-cert has members that cannot read this key. */
-static bool is_appointed(int fd, const struct ucred *peer,
-			 const struct config *c)
+static bool has_key_and_control_dir(int fd, const struct ucred *peer,
+				    const struct config *c)
 {
-	return reaches_key(fd, peer, c->security.key_file) &&
+	return peer_can_access_key(fd, peer, c->security.key_file) &&
 	       directory_is_exclusive(c->control.directory, peer->uid);
 }
 
@@ -160,7 +165,7 @@ const char *trust_owner(const struct config *c, int fd)
 	     (peer.uid == 0 || peer.uid == geteuid() ||
 	      peer.uid == owner_of(c->security.key_file) ||
 	      owns_service_directory(peer.uid, c->control.directory) ||
-	      is_appointed(fd, &peer, c))))
+	      has_key_and_control_dir(fd, &peer, c))))
 		return NULL;
 	return "the daemon belongs to neither root, this user nor the owner of "
 	       "the key file";
@@ -175,7 +180,8 @@ bool trust_lacks_key(const struct config *c)
 
 	if (*path == '\0' || access(path, R_OK) != 0)
 		return *path != '\0';
-	/* Any other fault of the file is a configuration error. */
+	/* Count an unusable key file only if another user owns it. A bad file
+	 * of this user is reported as a configuration error instead. */
 	lacks = owner_of(path) != geteuid() &&
 		keys_read(path, &ring, &why) != ERR_OK;
 	keyring_wipe(&ring);
@@ -195,8 +201,10 @@ bool trust_key_is_changing(const struct config *c)
 	       llabs(clock_wall_ms() / 1000 - st.st_ctime) < KEY_CHANGE_S;
 }
 
-/* Checks that `ids`, any text with the daemon's key ids, has one of ours. */
-static const char *compare(const struct config *c, const void *ids, size_t n)
+/* Checks that the text `ids`, which lists the daemon's key ids, names a key in
+ * key_file. Returns NULL, or the reason to refuse the daemon. */
+static const char *check_shared_key(const struct config *c, const void *ids,
+				    size_t n)
 {
 	struct key_id own[KEYRING_MAX];
 	size_t count = keys_peek(c->security.key_file, own);
@@ -207,16 +215,18 @@ static const char *compare(const struct config *c, const void *ids, size_t n)
 	return count > 0 ? "the daemon has another key" : NULL;
 }
 
-/* Checks the keys in the status of a 0.2.0 daemon. It names only the keys of
- * its links, so there may be none. */
-static const char *judge_status(const struct config *c, const char *status)
+/* Checks the network keys in the status reply of a 0.2.0 daemon. That lists
+ * only keys in use on links, so it may list none. Returns NULL, or the reason
+ * to refuse the daemon. */
+static const char *check_keys_in_status(const struct config *c,
+					const char *status)
 {
 	struct answer_field keys = answer_field(status, "keys");
 
 	if (*status != '\0' && !answer_is(status, "security", "keyed"))
 		return NO_KEY;
 	if (*keys.s != '\0')
-		return compare(c, keys.s, strlen(keys.s));
+		return check_shared_key(c, keys.s, strlen(keys.s));
 	return trust_lacks_key(c) ? NULL : "the daemon's key is unknown";
 }
 
@@ -237,14 +247,15 @@ const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 	if (*c->security.key_file == '\0')
 		return NULL;
 	if (m->keys.at != NULL)
-		return m->keys.n > 0 ? compare(c, m->keys.at, m->keys.n)
-				     : NO_KEY;
+		return m->keys.n > 0
+			       ? check_shared_key(c, m->keys.at, m->keys.n)
+			       : NO_KEY;
 	path = unix_socket_path(c->control.directory, "peer", name);
 	if (path == NULL ||
 	    control_call(path, "status", NULL, &status, &answer) != ERR_OK ||
 	    buf_text(&answer) == NULL)
 		buf_reset(&answer);
-	fault = judge_status(c, answer.len > 0 ? answer.data : "");
+	fault = check_keys_in_status(c, answer.len > 0 ? answer.data : "");
 	buf_free(&answer);
 	free(path);
 	return fault;

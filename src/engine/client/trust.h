@@ -6,15 +6,18 @@
 #include "config/config.h"
 #include "wire/message.h"
 
-/* The process behind the socket must belong to root, to this user, to the
- * owner of the key file, or to that of a control directory in /run. Or it must
- * have both access to the key and a control directory of its own. */
+/* Checks the user of the daemon behind the socket fd, if a key file is set.
+ * Accepts root, this user, the key file's owner, and the owner of a control
+ * directory in /run. Any other user needs both access to the key and a control
+ * directory of its own. */
 const char *trust_owner(const struct config *c, int fd);
-/* The daemon must have one of the keys, or any key if this user cannot read
- * them. A daemon before 0.3.0 is asked for its status, which may block. */
+/* Checks that the daemon has one of the network keys in key_file, or any key if
+ * this user cannot read that file. A daemon before 0.3.0 is asked for its
+ * status, which may block. */
 const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 		       const char *name);
-/* The same for a reader, to whom the daemon does not name its keys. */
+/* Checks only that the daemon has some network key if key_file is set. This is
+ * for the read-only socket, where the daemon does not name its keys. */
 const char *trust_any_key(const struct config *c,
 			  const struct msg_peer_reply *m);
 /* Returns whether a deploy agent may just have replaced the key file, so that
