@@ -13,22 +13,24 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-/* Earlier versions compute other XXH3 hashes, and the hashes are stored. */
+/* XXH3 hashes are stored on disk, and xxHash before 0.8.0 computes different
+ * ones. */
 #if XXH_VERSION_NUMBER < 800
 #error "xxHash 0.8.0 or later is required"
 #endif
 
-/* A reference consists of 64-bit words in little-endian order: these two, and
- * then the offset and the length of each extent. */
+/* A block reference is a sequence of little-endian 64-bit words: the write's
+ * serial number, the hash of the data, and the offset and length of each
+ * extent. */
 enum { WORD_SERIAL, WORD_HASH, HEAD_WORDS };
 
 struct extent {
 	uint64_t offset, bytes;
 };
 
-/* --- references --- */
+/* --- encoding of block references --- */
 
-static uint64_t word(struct block_ref ref, size_t index)
+static uint64_t ref_word_at(struct block_ref ref, size_t index)
 {
 	uint64_t value = 0;
 
@@ -37,7 +39,7 @@ static uint64_t word(struct block_ref ref, size_t index)
 	return le64toh(value);
 }
 
-static void add_word(struct buf *ref, uint64_t value)
+static void append_ref_word(struct buf *ref, uint64_t value)
 {
 	value = htole64(value);
 	buf_add(ref, &value, sizeof value);
@@ -45,12 +47,12 @@ static void add_word(struct buf *ref, uint64_t value)
 
 static bool get_extent(struct block_ref ref, size_t index, struct extent *out)
 {
-	out->offset = word(ref, HEAD_WORDS + 2 * index);
-	out->bytes = word(ref, HEAD_WORDS + 2 * index + 1);
+	out->offset = ref_word_at(ref, HEAD_WORDS + 2 * index);
+	out->bytes = ref_word_at(ref, HEAD_WORDS + 2 * index + 1);
 	return out->bytes > 0;
 }
 
-static bool is_inside(const struct blocks *b, struct extent e)
+static bool is_extent_in_file(const struct blocks *b, struct extent e)
 {
 	return e.offset % BLOCK_BYTES == 0 && e.offset <= blocks_size(b) &&
 	       e.bytes <= blocks_size(b) - e.offset;
@@ -58,7 +60,7 @@ static bool is_inside(const struct blocks *b, struct extent e)
 
 uint64_t block_ref_serial(struct block_ref ref)
 {
-	return word(ref, WORD_SERIAL);
+	return ref_word_at(ref, WORD_SERIAL);
 }
 
 uint64_t block_ref_end(struct block_ref ref)
@@ -71,9 +73,9 @@ uint64_t block_ref_end(struct block_ref ref)
 	return end;
 }
 
-/* --- space --- */
+/* --- allocation of blocks --- */
 
-static size_t blocks_for(uint64_t bytes)
+static size_t bytes_to_blocks(uint64_t bytes)
 {
 	return (size_t)((bytes + BLOCK_BYTES - 1) / BLOCK_BYTES);
 }
@@ -90,7 +92,8 @@ static bool add_free_blocks(struct blocks *b, size_t n)
 	return true;
 }
 
-static void set_state(struct blocks *b, size_t block, enum block_state state)
+static void set_block_state(struct blocks *b, size_t block,
+			    enum block_state state)
 {
 	b->counts[(size_t)b->states.data[block]]--;
 	b->counts[state]++;
@@ -99,8 +102,9 @@ static void set_state(struct blocks *b, size_t block, enum block_state state)
 		b->first_free = block;
 }
 
-/* Takes the first free extent, of at most n bytes. There must be one. */
-static struct extent allocate(struct blocks *b, size_t n)
+/* Allocates the first contiguous free blocks, for at most n bytes. At least one
+ * block must be free. */
+static struct extent allocate_extent(struct blocks *b, size_t n)
 {
 	const char *states = b->states.data;
 	size_t first, end;
@@ -109,9 +113,9 @@ static struct extent allocate(struct blocks *b, size_t n)
 		b->first_free++;
 	first = end = b->first_free;
 	while (end < b->states.len && states[end] == BLOCK_FREE &&
-	       end - first < blocks_for(n))
-		set_state(b, end++, BLOCK_USED);
-	if (end - first < blocks_for(n))
+	       end - first < bytes_to_blocks(n))
+		set_block_state(b, end++, BLOCK_USED);
+	if (end - first < bytes_to_blocks(n))
 		n = (end - first) * BLOCK_BYTES;
 	return (struct extent){ (uint64_t)first * BLOCK_BYTES, n };
 }
@@ -120,9 +124,11 @@ void blocks_mark(struct blocks *b, struct block_ref ref, enum block_state state)
 {
 	struct extent e;
 
-	for (size_t i = 0; get_extent(ref, i, &e) && is_inside(b, e); i++)
-		for (size_t k = 0; k < blocks_for(e.bytes); k++)
-			set_state(b, blocks_for(e.offset) + k, state);
+	for (size_t i = 0; get_extent(ref, i, &e) && is_extent_in_file(b, e);
+	     i++)
+		for (size_t k = 0; k < bytes_to_blocks(e.bytes); k++)
+			set_block_state(b, bytes_to_blocks(e.offset) + k,
+					state);
 }
 
 void blocks_advance(struct blocks *b, enum block_state from,
@@ -130,7 +136,7 @@ void blocks_advance(struct blocks *b, enum block_state from,
 {
 	for (size_t i = 0; b->counts[from] > 0; i++)
 		if (b->states.data[i] == (char)from)
-			set_state(b, i, to);
+			set_block_state(b, i, to);
 }
 
 uint64_t blocks_size(const struct blocks *b)
@@ -151,16 +157,17 @@ uint64_t blocks_room(const struct blocks *b, uint64_t max_size)
 	       (max_size > size ? max_size - size : 0);
 }
 
-/* --- the file --- */
+/* --- reading and writing the block file --- */
 
-/* Pads the last block, so that the kernel does not have to read it first. */
+/* Writes an extent, padded with zeros to whole blocks, so that the kernel need
+ * not read the last block first. */
 static bool write_extent(int fd, const char *bytes, struct extent e)
 {
 	static char zeros[BLOCK_BYTES];
-	size_t n = (size_t)e.bytes, padded = blocks_for(n) * BLOCK_BYTES;
+	size_t n = (size_t)e.bytes, padded = bytes_to_blocks(n) * BLOCK_BYTES;
 	struct iovec parts[] = { { (void *)bytes, n }, { zeros, padded - n } };
 
-	errno = ENOSPC; /* the reason of a short write */
+	errno = ENOSPC; /* a short write sets no errno; report a full disk */
 	return pwritev(fd, parts, 2, (off_t)e.offset) == (ssize_t)padded;
 }
 
@@ -169,18 +176,18 @@ enum err blocks_write(struct blocks *b, const void *bytes, size_t n,
 {
 	size_t available = b->counts[BLOCK_FREE];
 
-	if (blocks_for(n) > available &&
-	    !add_free_blocks(b, blocks_for(n) - available))
+	if (bytes_to_blocks(n) > available &&
+	    !add_free_blocks(b, bytes_to_blocks(n) - available))
 		return ERR_NOMEM;
-	add_word(ref, ++b->serial);
-	add_word(ref, XXH3_64bits(bytes, n));
+	append_ref_word(ref, ++b->serial);
+	append_ref_word(ref, XXH3_64bits(bytes, n));
 	for (size_t done = 0; done < n;) {
-		struct extent e = allocate(b, n - done);
+		struct extent e = allocate_extent(b, n - done);
 
 		if (!write_extent(b->fd, (const char *)bytes + done, e))
 			return ERR_SYSTEM;
-		add_word(ref, e.offset);
-		add_word(ref, e.bytes);
+		append_ref_word(ref, e.offset);
+		append_ref_word(ref, e.bytes);
 		done += (size_t)e.bytes;
 	}
 	return ref->failed ? ERR_NOMEM : ERR_OK;
@@ -225,12 +232,12 @@ enum err blocks_read(const struct blocks *b, struct block_ref ref,
 
 	buf_reset(out);
 	for (size_t i = 0; result == ERR_OK && get_extent(ref, i, &e); i++)
-		result = is_inside(b, e) && out->len < blocks_size(b)
+		result = is_extent_in_file(b, e) && out->len < blocks_size(b)
 				 ? read_extent(b->fd, e, out)
 				 : ERR_SYNTAX;
 	if (result == ERR_OK &&
 	    (out->len == 0 ||
-	     XXH3_64bits(out->data, out->len) != word(ref, WORD_HASH)))
+	     XXH3_64bits(out->data, out->len) != ref_word_at(ref, WORD_HASH)))
 		return ERR_SYNTAX;
 	return result;
 }

@@ -1,6 +1,7 @@
-/* The block file of the journal, which holds the frames of large batches. They
- * are written once, to the lowest free blocks, and a row keeps a reference to
- * them (docs/formats.md). One thread at a time. ERR_SYSTEM comes with errno. */
+/* The journal's block file, which holds the frames of large message batches
+ * outside SQLite. Frames go into the lowest free blocks, and a database row
+ * keeps a reference to them (docs/formats.md). Not thread-safe. ERR_SYSTEM sets
+ * errno. */
 #ifndef JOURNAL_BLOCKS_H
 #define JOURNAL_BLOCKS_H
 
@@ -8,8 +9,9 @@
 
 #define BLOCK_BYTES 4096
 
-/* A power loss can bring a dropped row back, so its blocks are free only after
- * an fsync that began after the drop. */
+/* A power loss can bring a deleted row back, so its blocks must not be reused
+ * at once. They go from DROPPED to SYNCING when the next fsync begins, and to
+ * FREE when it has succeeded. */
 enum block_state {
 	BLOCK_FREE,
 	BLOCK_USED,
@@ -19,11 +21,11 @@ enum block_state {
 };
 
 struct blocks {
-	int fd;            /* -1: the file does not exist */
-	struct buf states; /* a byte for each block */
+	int fd;            /* -1 if the block file does not exist */
+	struct buf states; /* the enum block_state of each block, a byte each */
 	size_t counts[BLOCK_STATES];
-	size_t first_free; /* no block before it is free */
-	uint64_t serial;   /* of the last write */
+	size_t first_free; /* no block below this index is free */
+	uint64_t serial;   /* the serial number of the last blocks_write */
 };
 
 struct block_ref {
@@ -31,28 +33,31 @@ struct block_ref {
 	size_t n;
 };
 
-/* All blocks count as free until they are marked. `flags` are those of open; a
- * missing file is an error only with O_CREAT. */
+/* Opens the block file with the flags of open(2). Without O_CREAT, a missing
+ * file is no error. All blocks count as free until blocks_mark says
+ * otherwise. */
 enum err MUST_CHECK blocks_open(struct blocks *b, const char *path, int flags);
 void blocks_close(struct blocks *b);
 uint64_t blocks_size(const struct blocks *b);
 uint64_t blocks_bytes(const struct blocks *b, enum block_state state);
-/* Returns how much can be written if the file may grow to max_size. */
+/* Returns how many more bytes fit if the file may grow to max_size bytes. */
 uint64_t blocks_room(const struct blocks *b, uint64_t max_size);
 
-/* Writes n bytes, and appends their reference to *ref. Also ERR_NOMEM. */
+/* Writes n bytes to free blocks, and appends a reference to them to *ref. Fails
+ * with ERR_SYSTEM or ERR_NOMEM. */
 enum err MUST_CHECK blocks_write(struct blocks *b, const void *bytes, size_t n,
 				 struct buf *ref);
 /* Writes the bytes that blocks_read has returned to the same blocks again. */
 enum err MUST_CHECK blocks_rewrite(const struct blocks *b, struct block_ref ref,
 				   const void *bytes);
-/* Replaces *out. ERR_SYNTAX: the blocks are missing, or hold something else.
- * Also ERR_NOMEM. */
+/* Reads the referenced bytes into *out, replacing its content. Returns
+ * ERR_SYNTAX if the blocks are missing or their hash is wrong. May also fail
+ * with ERR_SYSTEM or ERR_NOMEM. */
 enum err MUST_CHECK blocks_read(const struct blocks *b, struct block_ref ref,
 				struct buf *out);
 void blocks_mark(struct blocks *b, struct block_ref ref,
 		 enum block_state state);
-/* Moves all blocks of one state into another. */
+/* Gives every block in state `from` the state `to`. */
 void blocks_advance(struct blocks *b, enum block_state from,
 		    enum block_state to);
 /* Cuts the free blocks off the end of the file. */

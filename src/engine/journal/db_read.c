@@ -1,5 +1,5 @@
-/* Reads the records of runs and the batches, and checks them like input from
- * the network. */
+/* Loads the publishers' runs and the message batches from messages.db, and
+ * validates them like input from the network. */
 #include "engine/journal/db_impl.h"
 
 #include "io/os/clock.h"
@@ -15,26 +15,27 @@ struct loader {
 	db_reader *read;
 	void *ctx;
 	int64_t latest_ms;
-	/* The current row. */
+	/* The fields below describe the row that is being read. */
 	struct saved_batch batch;
 	struct ev_restore event;
 	struct gather gather;
 	struct opening opening;
 	bool verified;
-	struct buf frames; /* if they are in blocks */
+	struct buf frames; /* holds frames read from the block file */
 };
 
-static int64_t local_ms(const struct loader *l, int64_t stored_ms)
+static int64_t stored_to_clock_ms(const struct loader *l, int64_t stored_ms)
 {
 	int64_t ms = stored_ms - l->db->offset_ms;
 
 	return ms < l->latest_ms ? ms : l->latest_ms;
 }
 
-/* --- runs --- */
+/* --- rows of the table `runs` --- */
 
-/* Reads a seq and another number. Returns false at the end, or with *bad. */
-static bool next_pair(const char **text, struct stamp *out, bool *bad)
+/* Parses a sequence number and a second number from *text, and advances it.
+ * Returns false at the end of the text, or with *bad set on invalid input. */
+static bool parse_number_pair(const char **text, struct stamp *out, bool *bad)
 {
 	char *middle, *end;
 
@@ -48,10 +49,11 @@ static bool next_pair(const char **text, struct stamp *out, bool *bad)
 	return !*bad;
 }
 
-/* Returns false when out of memory. */
+/* Parses pairs of first and last sequence numbers into *set. Sets *bad on
+ * invalid text, and returns false when out of memory. */
 static bool read_ranges(const char *text, struct ranges *set, bool *bad)
 {
-	for (struct stamp pair; next_pair(&text, &pair, bad);) {
+	for (struct stamp pair; parse_number_pair(&text, &pair, bad);) {
 		uint64_t last = (uint64_t)pair.ms;
 
 		*bad = last < pair.seq || last > SEQ_MAX;
@@ -69,7 +71,7 @@ static uint64_t read_seq(sqlite3_stmt *row, int column, bool *bad)
 	return seq;
 }
 
-static enum err read_run(struct loader *l, sqlite3_stmt *row)
+static enum err load_run_row(struct loader *l, sqlite3_stmt *row)
 {
 	const char *origin = db_text(row, 0), *timeline = db_text(row, 9);
 	struct saved_run r = { .own = sql.column_int64(row, 2) != 0,
@@ -80,11 +82,11 @@ static enum err read_run(struct loader *l, sqlite3_stmt *row)
 	bad |= r.id.incarnation == 0;
 	r.acked = read_seq(row, 3, &bad);
 	r.undated = read_seq(row, 5, &bad);
-	r.active_ms = local_ms(l, db_number(row, 6, &bad));
-	for (struct stamp m;
-	     r.stamp_count < STAMPS_MAX && next_pair(&timeline, &m, &bad);)
+	r.active_ms = stored_to_clock_ms(l, db_number(row, 6, &bad));
+	for (struct stamp m; r.stamp_count < STAMPS_MAX &&
+			     parse_number_pair(&timeline, &m, &bad);)
 		r.stamps[r.stamp_count++] =
-			(struct stamp){ m.seq, local_ms(l, m.ms) };
+			(struct stamp){ m.seq, stored_to_clock_ms(l, m.ms) };
 	complete = read_ranges(db_text(row, 7), &r.evicted, &bad) &&
 		   read_ranges(db_text(row, 8), &r.absent, &bad);
 	if (complete && !bad)
@@ -93,9 +95,9 @@ static enum err read_run(struct loader *l, sqlite3_stmt *row)
 	return !complete ? ERR_NOMEM : bad ? ERR_SYNTAX : ERR_OK;
 }
 
-/* --- batches --- */
+/* --- rows of the table `batches` --- */
 
-static enum err pass_gathered(struct loader *l)
+static enum err emit_gathered_batch(struct loader *l)
 {
 	struct batch *b = gather_take(&l->gather);
 
@@ -111,7 +113,8 @@ static enum err pass_gathered(struct loader *l)
 
 /* Returns whether the current signature settings reject the message. They may
  * have changed since it was written. */
-static bool is_refused(const struct loader *l, struct msg_message *m)
+static bool fails_signature_policy(const struct loader *l,
+				   struct msg_message *m)
 {
 	const struct config_security *c = &(*l->db->config)->security;
 
@@ -120,8 +123,8 @@ static bool is_refused(const struct loader *l, struct msg_message *m)
 			    : c->require_signed;
 }
 
-static enum err add_frame(struct loader *l, const uint8_t *frame,
-			  const struct frame_head *head)
+static enum err decode_and_gather_frame(struct loader *l, const uint8_t *frame,
+					const struct frame_head *head)
 {
 	const char *why;
 	struct message m;
@@ -137,10 +140,10 @@ static enum err add_frame(struct loader *l, const uint8_t *frame,
 		message_clear(&m);
 		return ERR_SYNTAX;
 	}
-	refused = is_refused(l, &m.message);
+	refused = fails_signature_policy(l, &m.message);
 	if ((l->gather.n > 0 && refused != l->event.refused) ||
 	    !gather_add(&l->gather, frame, head, &m.message)) {
-		e = pass_gathered(l);
+		e = emit_gathered_batch(l);
 		(void)gather_add(&l->gather, frame, head, &m.message);
 	}
 	l->event.refused = refused;
@@ -162,14 +165,14 @@ static enum err read_frames(struct loader *l, const uint8_t *frames,
 		    frame_head_read(frames, FRAME_BODY_MAX, &head) != ERR_OK ||
 		    head.body_bytes > left - FRAME_HEAD_BYTES)
 			return ERR_SYNTAX;
-		e = add_frame(l, frames, &head);
+		e = decode_and_gather_frame(l, frames, &head);
 		frames += FRAME_HEAD_BYTES + head.body_bytes;
 		left -= FRAME_HEAD_BYTES + head.body_bytes;
 	}
-	return e == ERR_OK ? pass_gathered(l) : e;
+	return e == ERR_OK ? emit_gathered_batch(l) : e;
 }
 
-static enum err read_batch(struct loader *l, sqlite3_stmt *row)
+static enum err load_batch_row(struct loader *l, sqlite3_stmt *row)
 {
 	const char *from = db_text(row, 2);
 	struct db_frames frames = db_column_frames(row, 6);
@@ -184,13 +187,13 @@ static enum err read_batch(struct loader *l, sqlite3_stmt *row)
 				      .own = sql.column_int64(row, 4) != 0,
 				      .single = sql.column_int64(row, 4) == 2 };
 	l->batch.row = db_number(row, 0, &bad) - l->db->last_row;
-	l->batch.came_ms = local_ms(l, db_number(row, 1, &bad));
+	l->batch.came_ms = stored_to_clock_ms(l, db_number(row, 1, &bad));
 	l->verified = sql.column_int64(row, 5) != 0;
 	bad |= *from != '\0' && !addr_parse(from, strlen(from), &l->batch.from);
 	return bad ? ERR_SYNTAX : read_frames(l, frames.bytes, frames.n);
 }
 
-/* --- tables --- */
+/* --- loading whole tables --- */
 
 static int read_table(struct loader *l, enum statement which,
 		      enum err (*read_row)(struct loader *, sqlite3_stmt *))
@@ -205,7 +208,7 @@ static int read_table(struct loader *l, enum statement which,
 			return e == ERR_NOMEM ? SQLITE_NOMEM
 					      : SQLITE_IOERR_READ;
 		}
-		l->db->left_out |= e != ERR_OK;
+		l->db->skipped_rows |= e != ERR_OK;
 		if (which == GET_BATCHES)
 			l->db->read_to = sql.column_int64(row, 0);
 	}
@@ -226,18 +229,19 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 		return db_load_values(d, read, ctx);
 	read(ctx, &(struct ev_restore){ .downtimes = &d->downtimes });
 	if (d->progress == READ_STARTS)
-		rc = read_table(&l, GET_RUNS, read_run);
+		rc = read_table(&l, GET_RUNS, load_run_row);
 	if (rc == SQLITE_OK) {
 		d->progress = READ_RUNS;
 		(void)sql.bind_int64(d->statements[GET_BATCHES], 1, d->read_to);
-		rc = read_table(&l, GET_BATCHES, read_batch);
+		rc = read_table(&l, GET_BATCHES, load_batch_row);
 	}
 	read(ctx, &(struct ev_restore){ .unnamed_ms = d->unnamed_ms,
 					.lost = d->lost });
 	buf_free(&l.frames);
 	if (rc != SQLITE_OK)
 		return db_result(d, rc);
-	e = d->left_out ? db_result(d, SQLITE_CORRUPT) : db_prepare_writes(d);
+	e = d->skipped_rows ? db_result(d, SQLITE_CORRUPT)
+			    : db_prepare_writes(d);
 	d->progress = READ_ALL;
 	return e;
 }

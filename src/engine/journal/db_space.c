@@ -1,5 +1,6 @@
-/* Keeps the files within twice store_bytes plus 32 MiB. The database and the
- * block file share that, except for the log and the transaction in progress. */
+/* Keeps the journal's files within twice store_bytes plus 32 MiB. Part of that
+ * is left for the WAL and the transaction in progress; the database and the
+ * block file share the rest. */
 #include "engine/journal/db_impl.h"
 
 #include "io/os/clock.h"
@@ -9,30 +10,36 @@
 
 #define MIB (UINT64_C(1) << 20)
 #define SHARED_EXTRA (8 * MIB)
-#define OVERSIZE (2 * MIB)      /* excess that triggers a compaction */
-#define DISK_RESERVE (16 * MIB) /* free space that blocks never use */
+/* How far the block file may exceed its size limit before it is compacted. */
+#define OVERSIZE (2 * MIB)
+/* Free disk space into which the block file does not grow. */
+#define DISK_RESERVE (16 * MIB)
 #define FREE_PAGES_MAX (4 * MIB)
 #define DELETE_RESERVE (MIB / 2) /* free space kept for deletions */
-/* The log gets the pages of a record, those of the one that it replaces, which
- * are overwritten with zeros, and some pages of the trees. */
+/* The most WAL space that writing one value takes: the pages of the new record,
+ * those of the old one, which are zeroed, and some B-tree pages. */
 #define RECORD_LOG_MAX (2 * RECORD_MAX + 16384)
 #define VACUUM_STEP (8 * MIB)
-#define MEASURE_PAGES 128 /* log growth between two measurements */
+/* The database's size is measured again after this many new WAL pages. */
+#define MEASURE_PAGES 128
 
 #define LOG_MAX (8 * MIB)
-#define LOG_MIN (MIB / 16) /* on a disk that is nearly full */
-/* A quiet log is reused early. Syncing a file that has grown would also write
- * the file system's journal, which costs several times as much. */
+/* The smallest WAL size that forces a checkpoint, on a nearly full disk. */
+#define LOG_MIN (MIB / 16)
+/* Under light load, the WAL is checkpointed at this size, so that its space is
+ * reused. Syncing a growing file also writes the file system's journal, which
+ * costs several times as much. */
 #define QUIET_LOG_MAX (MIB / 4)
 #define QUIET_MS 20000
 
-static uint64_t less(uint64_t a, uint64_t b)
+static uint64_t saturating_sub(uint64_t a, uint64_t b)
 {
 	return a > b ? a - b : 0;
 }
 
-/* Runs a statement that counts pages. */
-static enum err count_bytes(struct db *d, enum statement which, uint64_t *bytes)
+/* Runs a statement that returns a page count, and converts that to bytes. */
+static enum err query_pages_as_bytes(struct db *d, enum statement which,
+				     uint64_t *bytes)
 {
 	sqlite3_stmt *row = d->statements[which];
 
@@ -42,8 +49,8 @@ static enum err count_bytes(struct db *d, enum statement which, uint64_t *bytes)
 	return db_result(d, sql.reset(row));
 }
 
-/* Returns the free disk space. btrfs reports the same figure for up to 30 s, so
- * what the files have grown by since it last changed is subtracted. */
+/* Returns the free disk space in bytes. btrfs reports a stale figure for up to
+ * 30 s, so the files' growth since the figure last changed is subtracted. */
 static uint64_t estimate_free_space(struct db *d)
 {
 	uint64_t reported = db_free_space(d);
@@ -54,16 +61,17 @@ static uint64_t estimate_free_space(struct db *d)
 		d->reported_free = reported;
 		d->size_at_report = size;
 	}
-	return less(reported, less(size, d->size_at_report));
+	return saturating_sub(reported,
+			      saturating_sub(size, d->size_at_report));
 }
 
-static enum err measure(struct db *d)
+static enum err measure_disk_usage(struct db *d)
 {
-	enum err e = count_bytes(d, COUNT_PAGES, &d->bytes);
+	enum err e = query_pages_as_bytes(d, COUNT_PAGES, &d->bytes);
 	uint64_t space = estimate_free_space(d);
 
 	d->blocks_disk_max =
-		blocks_size(&d->blocks) + less(space, DISK_RESERVE);
+		blocks_size(&d->blocks) + saturating_sub(space, DISK_RESERVE);
 	d->disk_free = space;
 	d->disk_is_short = space < DISK_RESERVE - OVERSIZE;
 	d->measured_pages = d->log_pages;
@@ -98,10 +106,10 @@ enum err db_prepare_writes(struct db *d)
 		e = db_result(d, SQLITE_FULL);
 	if (e == ERR_OK && d->kind == DB_MESSAGES)
 		e = db_claim_blocks(d);
-	return e == ERR_OK ? measure(d) : e;
+	return e == ERR_OK ? measure_disk_usage(d) : e;
 }
 
-static uint64_t log_bytes(const struct db *d)
+static uint64_t wal_size_bytes(const struct db *d)
 {
 	return (uint64_t)(d->log_pages * d->page_bytes);
 }
@@ -114,16 +122,16 @@ size_t db_records_max(const struct db *d)
 /* Sets *fits to whether `bytes` of values leave DELETE_RESERVE free. A disk
  * that reports no free space passes: the write then either fails by itself or
  * uses the blocks that are reserved for root. */
-static enum err measure_room(struct db *d, uint64_t bytes, bool *fits)
+static enum err check_values_fit(struct db *d, uint64_t bytes, bool *fits)
 {
 	uint64_t unused = 0;
-	enum err e = measure(d);
+	enum err e = measure_disk_usage(d);
 
 	if (e == ERR_OK)
-		e = count_bytes(d, COUNT_FREE_PAGES, &unused);
+		e = query_pages_as_bytes(d, COUNT_FREE_PAGES, &unused);
 	*fits = e != ERR_OK || d->reported_free == 0 ||
 		d->disk_free + unused >=
-			DELETE_RESERVE + log_bytes(d) + 2 * bytes;
+			DELETE_RESERVE + wal_size_bytes(d) + 2 * bytes;
 	return e;
 }
 
@@ -131,18 +139,18 @@ enum err db_check_room(struct db *d, uint64_t bytes)
 {
 	bool fits = true;
 	enum err e = d->disk_is_short && bytes > 0
-			     ? measure_room(d, bytes, &fits)
+			     ? check_values_fit(d, bytes, &fits)
 			     : ERR_OK;
 
 	if (!fits &&
 	    (e = db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE)) == ERR_OK)
-		e = measure_room(d, bytes, &fits);
+		e = check_values_fit(d, bytes, &fits);
 	return e == ERR_OK && !fits ? db_result(d, SQLITE_FULL) : e;
 }
 
 static bool is_checkpoint_due(const struct db *d)
 {
-	uint64_t bytes = log_bytes(d);
+	uint64_t bytes = wal_size_bytes(d);
 	bool postpones = d->kind == DB_VALUES && d->slow_sync_ms > 0;
 
 	return bytes >= (db_is_successor(d) ? 1 : LOG_MAX) ||
@@ -160,18 +168,18 @@ static bool needs_compaction(const struct db *d, uint64_t share)
 	       (d->disk_is_short && unused > 2 * SAVE_BYTES);
 }
 
-/* Sets the size limit of the block file, and compacts it if necessary. The
- * limit is 0 for a database that cannot shrink, which would leave the block
- * file no room, and for a successor, which must be a single file. */
-static enum err limit_blocks(struct db *d)
+/* Sets the size limit of the block file, and compacts the file if necessary.
+ * The limit is 0 for a database that cannot shrink to make room for blocks, and
+ * for the replacement of a damaged database, which must be a single file. */
+static enum err limit_block_file_size(struct db *d)
 {
 	uint64_t share;
 	enum err e = ERR_OK;
 
 	if (d->log_pages - d->measured_pages >= MEASURE_PAGES)
-		e = measure(d);
-	share = less(2 * (*d->config)->gossip.store_bytes + SHARED_EXTRA,
-		     d->bytes);
+		e = measure_disk_usage(d);
+	share = saturating_sub(
+		2 * (*d->config)->gossip.store_bytes + SHARED_EXTRA, d->bytes);
 	d->blocks_max = d->can_shrink && !db_is_successor(d)
 				? MIN(share, d->blocks_disk_max)
 				: 0;
@@ -187,13 +195,13 @@ enum err db_tidy(struct db *d)
 			     : ERR_OK;
 
 	if (e == ERR_OK)
-		e = limit_blocks(d);
+		e = limit_block_file_size(d);
 	return e == ERR_OK ? db_pace(d) : e;
 }
 
-/* Returns some free pages to the disk. The pages that move need room in the
- * log. */
-static enum err shrink(struct db *d, uint64_t free_bytes)
+/* Returns some free pages to the file system. The step is limited, because the
+ * pages that SQLite moves need room in the WAL. */
+static enum err vacuum_free_pages(struct db *d, uint64_t free_bytes)
 {
 	uint64_t step = MIN(VACUUM_STEP, d->disk_free / 4);
 	uint64_t pages = MIN(free_bytes, step) / (uint64_t)d->page_bytes;
@@ -215,15 +223,15 @@ enum err db_shrink(struct db *d, bool *convertible)
 	enum err e = db_watch_files(d);
 
 	if (e == ERR_OK)
-		e = measure(d);
+		e = measure_disk_usage(d);
 	if (e == ERR_OK)
-		e = count_bytes(d, COUNT_FREE_PAGES, &free_bytes);
+		e = query_pages_as_bytes(d, COUNT_FREE_PAGES, &free_bytes);
 	/* Rows of just over half a page take twice their size in a copy. */
 	*convertible = e == ERR_OK && !d->can_shrink &&
 		       db_has_room(d, 2 * (d->bytes - free_bytes));
 	if (d->kind == DB_VALUES && d->disk_is_short)
 		kept = 0;
 	return e == ERR_OK && d->can_shrink && free_bytes > kept
-		       ? shrink(d, free_bytes)
+		       ? vacuum_free_pages(d, free_bytes)
 		       : e;
 }
