@@ -4,11 +4,13 @@
 
 #include "library/handle.h"
 
-/* Makes a call of gateway/rpc.h, and waits for a daemon that is restarting.
- * timeout_ms: as in the request. The caller frees *json. */
+/* Sends an RPC request (gateway/rpc.h) to the local daemon, and retries while
+ * the daemon restarts. timeout_ms must match the deadline in the request.
+ * Returns 0 with the answer in *json, which the caller frees, or -errno. */
 int ask_call(seedpeer *p, const char *request, int timeout_ms,
 	     const atomic_bool *cancel, char **json);
-/* Fails if the local daemon is running, and is too old for calls. */
+/* Returns -ENOTSUP if the local daemon runs but is too old for RPCs, or else
+ * 0. */
 int ask_check_daemon(seedpeer *p);
 
 #endif

@@ -8,11 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
-static _Thread_local char sentence[512];
+static _Thread_local char last_error[512];
 
 const char *seedpeer_error(void)
 {
-	return sentence;
+	return last_error;
 }
 
 int failure(int number, const char *fmt, ...)
@@ -20,7 +20,7 @@ int failure(int number, const char *fmt, ...)
 	va_list args;
 
 	va_start(args, fmt);
-	vsnprintf(sentence, sizeof sentence, fmt, args);
+	vsnprintf(last_error, sizeof last_error, fmt, args);
 	va_end(args);
 	return -number;
 }
@@ -47,8 +47,10 @@ int failure_of(enum err e)
 
 int failure_of_start(enum err e, struct buf *why)
 {
+	/* ERR_REFUSED means that the local daemon cannot be used by this
+	 * program. */
 	int number = e == ERR_CONFIG    ? EINVAL
-		     : e == ERR_REFUSED ? EACCES /* by the local daemon */
+		     : e == ERR_REFUSED ? EACCES
 					: -failure_of(e);
 
 	if (number != 0 && e != ERR_STOPPED && why->len > 0)
@@ -59,7 +61,7 @@ int failure_of_start(enum err e, struct buf *why)
 
 void failure_print(const char *when, const char *text)
 {
-	char line[sizeof sentence + 64];
+	char line[sizeof last_error + 64];
 	sigset_t sigpipe, before;
 
 	snprintf(line, sizeof line, "seedpeer: %s: %s\n", when, text);

@@ -1,4 +1,5 @@
-/* The calls for files. Each has its own connection to the daemon. */
+/* The library's calls that put and get files. Each call opens its own
+ * connection to the daemon. */
 #include "base/file_name.h"
 #include "engine/client/file_client.h"
 #include "engine/delivery/value_format.h"
@@ -10,7 +11,7 @@
 #include <fcntl.h>
 #include <signal.h>
 
-static struct value_result put(struct file_call *f, int fd)
+static struct value_result put_file_and_await_copy(struct file_call *f, int fd)
 {
 	struct value_result r = file_put(f, fd, NULL);
 
@@ -19,7 +20,7 @@ static struct value_result put(struct file_call *f, int fd)
 }
 
 /* Copies the content without raising SIGPIPE in the program. */
-static int copy(struct file_call *f, int content, int fd)
+static int copy_without_sigpipe(struct file_call *f, int content, int fd)
 {
 	sigset_t sigpipe, before;
 	int error;
@@ -34,20 +35,21 @@ static int copy(struct file_call *f, int content, int fd)
 	return error;
 }
 
-static struct value_result get(struct file_call *f, int fd)
+static struct value_result fetch_and_copy_file(struct file_call *f, int fd)
 {
 	int content;
 	struct value_result r = file_fetch(f, &content);
 
-	if (content >= 0 && fd >= 0 && (f->error = copy(f, content, fd)) != 0)
+	if (content >= 0 && fd >= 0 &&
+	    (f->error = copy_without_sigpipe(f, content, fd)) != 0)
 		r = value_failure(VALUE_FAILED, "cannot write the output: %s",
 				  strerror(f->error));
 	files_close(content);
 	return r;
 }
 
-static int call(seedpeer *p, enum value_action action, int fd,
-		struct file_call f)
+static int run_file_operation(seedpeer *p, enum value_action action, int fd,
+			      struct file_call f)
 {
 	int rc = handle_check_unlimited(p);
 	char key[TOPIC_MAX + 1];
@@ -67,11 +69,13 @@ static int call(seedpeer *p, enum value_action action, int fd,
 	f.client = value_client_new(&profile, p->parts.stop_fd);
 	if (f.client == NULL)
 		return failure_of(ERR_NOMEM);
-	r = action == VALUE_PUT ? put(&f, fd) : get(&f, fd);
+	r = action == VALUE_PUT ? put_file_and_await_copy(&f, fd)
+				: fetch_and_copy_file(&f, fd);
 	value_client_free(f.client);
 	if (f.cancelled || (r.queued && p->stopped))
 		return failure(ECANCELED, "the call was cancelled");
-	if (r.queued) /* a reason has the warning logged */
+	/* Put the warning into r.reason, which makes values_conclude log it. */
+	if (r.queued)
 		r = value_failure(VALUE_OK, "%s", value_warning(&r));
 	return values_conclude(p, f.key, r, f.error);
 }
@@ -79,7 +83,7 @@ static int call(seedpeer *p, enum value_action action, int fd,
 int seedpeer_put_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 		    void *ctx)
 {
-	return call(
+	return run_file_operation(
 		p, VALUE_PUT, fd,
 		(struct file_call){ .key = key, .progress = f, .ctx = ctx });
 }
@@ -87,7 +91,7 @@ int seedpeer_put_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 int seedpeer_get_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 		    void *ctx)
 {
-	return call(
+	return run_file_operation(
 		p, VALUE_GET, fd,
 		(struct file_call){ .key = key, .progress = f, .ctx = ctx });
 }
@@ -95,7 +99,7 @@ int seedpeer_get_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 int seedpeer_fetch(seedpeer *p, const char *key, seedpeer_progress *f,
 		   void *ctx)
 {
-	return call(
+	return run_file_operation(
 		p, VALUE_FETCH, -1,
 		(struct file_call){ .key = key, .progress = f, .ctx = ctx });
 }

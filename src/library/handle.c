@@ -17,7 +17,7 @@ static void count_fork(void)
 	atomic_fetch_add(&forks, 1);
 }
 
-static void prepare(void)
+static void init_library_once(void)
 {
 	guest_begin();
 	prepared = clofork_init() && pthread_atfork(NULL, NULL, count_fork) == 0
@@ -29,7 +29,7 @@ int handle_prepare(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	pthread_once(&once, prepare);
+	pthread_once(&once, init_library_once);
 	return failure_of(prepared);
 }
 
@@ -45,7 +45,7 @@ bool handle_is_inherited(const seedpeer *p)
 	return atomic_load(&p->started) && p->forks != atomic_load(&forks);
 }
 
-static int check_ours(const seedpeer *p)
+static int check_not_inherited(const seedpeer *p)
 {
 	if (p == NULL)
 		return failure(EINVAL, "the handle is NULL");
@@ -57,7 +57,7 @@ static int check_ours(const seedpeer *p)
 
 int handle_check_new(const seedpeer *p)
 {
-	int rc = check_ours(p);
+	int rc = check_not_inherited(p);
 
 	if (p != NULL && rc == 0 && atomic_load(&p->started))
 		return failure(EISCONN, "the peer is already started");
@@ -68,7 +68,7 @@ int handle_check_started(const seedpeer *p)
 {
 	if (p != NULL && !atomic_load(&p->started))
 		return failure(ENOTCONN, "the peer is not started");
-	return check_ours(p);
+	return check_not_inherited(p);
 }
 
 int handle_check_running(const seedpeer *p)

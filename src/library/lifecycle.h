@@ -1,14 +1,15 @@
-/* The end of a handle, which tasks and the exit of the process share. */
+/* Reference counting and the final flush of a handle. */
 #ifndef LIBRARY_LIFECYCLE_H
 #define LIBRARY_LIFECYCLE_H
 
 #include "library/handle.h"
 
-/* An abandoned task may outlast seedpeer_free. The last release frees. */
+/* A handle is reference-counted, because an abandoned task may outlast
+ * seedpeer_free. The last release frees the handle. */
 void life_retain(seedpeer *p);
 void life_release(seedpeer *p);
-/* The flush of seedpeer_free, also for a stopped handle. All calls share one
- * deadline. 0 or a failure. */
+/* Does the final flush before a handle is freed, even if it was stopped. All
+ * calls on a handle share one deadline. Returns 0 or -errno. */
 int life_last_flush(seedpeer *p);
 
 #endif

@@ -2,20 +2,22 @@
 
 #include <utlist.h>
 
-static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* taker.mu */
+/* Guards `handles`. The lock order in io/os/thread.h calls it taker.mu. */
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
 static seedpeer *handles; /* the handles with a log function */
 
-/* Forgets the calls of the parent's log threads, which a child lacks. */
-static void reset_in_child(void)
+/* After a fork, marks no log callback as running, because the parent's log
+ * threads do not exist in the child. */
+static void reset_after_fork(void)
 {
 	mutex_init(&mu);
 	for (seedpeer *p = handles; p != NULL; p = p->next_logging)
 		p->in_log_function = false;
 }
 
-__attribute__((constructor)) static void watch_forks(void)
+__attribute__((constructor)) static void register_fork_handler(void)
 {
-	(void)pthread_atfork(NULL, NULL, reset_in_child);
+	(void)pthread_atfork(NULL, NULL, reset_after_fork);
 }
 
 void log_function_set(seedpeer *p, log_taker *take, void *ctx)
@@ -31,13 +33,15 @@ void log_function_set(seedpeer *p, log_taker *take, void *ctx)
 	mutex_unlock(&mu);
 }
 
-/* Holds no lock during the call, which may never return: an interpreter that
- * shuts down terminates the threads that are inside it. */
+/* No lock is held during the callback, because it may never return: an
+ * interpreter that shuts down terminates the threads that are inside it. */
 void log_function_call(void *handle, int level, const char *line)
 {
 	seedpeer *p = handle;
 
-	p->in_log_function = true; /* before the check, for log_function_mute */
+	/* Set the flag before checking `muted`, or log_function_mute could miss
+	 * a call that is just starting. */
+	p->in_log_function = true;
 	if (!p->muted)
 		p->setup.log_take(p->setup.log_ctx, level, line);
 	p->in_log_function = false;

@@ -7,20 +7,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The scanner refuses an escaped NUL, so DEL stands in for it. The daemon sends
- * no DEL, except in base64. */
+/* The JSON scanner rejects an escaped NUL, so DEL stands in for it during
+ * parsing. This is unambiguous, because the daemon sends DEL only within
+ * base64. */
 #define NUL_ESCAPE "\\u0000"
 #define DEL_ESCAPE "\\u007f"
 
 enum { NAME, ADDRESS, RESULT, ERRORS, DATA, TEXTS };
 
-static bool scan_line(const char *line, struct scan_members *all)
+static bool scan_json_line(const char *line, struct scan_members *all)
 {
 	return scan_members(line, strcspn(line, "\n"), all, NULL) == ERR_OK;
 }
 
-static const struct scan_member *find(const struct scan_members *all,
-				      const char *key, char kind)
+static const struct scan_member *find_json_field(const struct scan_members *all,
+						 const char *key, char kind)
 {
 	for (const struct scan_member *m = all->v; m < all->v + all->n; m++)
 		if (scan_text_is(&m->key, key, strlen(key)))
@@ -28,25 +29,26 @@ static const struct scan_member *find(const struct scan_members *all,
 	return NULL;
 }
 
-static bool is_true(const struct scan_members *all, const char *key)
+static bool is_field_true(const struct scan_members *all, const char *key)
 {
-	return find(all, key, 't') != NULL;
+	return find_json_field(all, key, 't') != NULL;
 }
 
 static bool read_number(const struct scan_members *all, const char *key,
 			uint64_t max, uint64_t *out)
 {
-	const struct scan_member *m = find(all, key, 0);
+	const struct scan_member *m = find_json_field(all, key, 0);
 
 	return m != NULL &&
 	       decimal_read((const char *)m->value.at, m->value.n, max, out);
 }
 
-/* Fills the empty buffer with a string, or with "" if there is none. */
+/* Copies the JSON string field `key` into the empty buffer *out; a missing
+ * field gives "". Returns false when out of memory. */
 static bool read_text(const struct scan_members *all, const char *key,
 		      struct buf *out)
 {
-	const struct scan_member *m = find(all, key, '"');
+	const struct scan_member *m = find_json_field(all, key, '"');
 
 	if (m != NULL && buf_reserve(out, m->value.n + 1))
 		out->len = scan_text_copy(&m->value, out->data, m->value.n);
@@ -60,7 +62,7 @@ bool results_read_sent(const char *json, struct seedpeer_sent *sent)
 {
 	struct scan_members all;
 	struct buf origin = { 0 };
-	bool good = scan_line(json, &all) &&
+	bool good = scan_json_line(json, &all) &&
 		    read_text(&all, "origin", &origin) &&
 		    read_number(&all, "incarnation", UINT64_MAX,
 				&sent->incarnation) &&
@@ -69,8 +71,8 @@ bool results_read_sent(const char *json, struct seedpeer_sent *sent)
 	if (good) {
 		(void)snprintf(sent->origin, sizeof sent->origin, "%s",
 			       origin.data);
-		sent->queued = is_true(&all, "queued");
-		sent->repeated = is_true(&all, "repeated");
+		sent->queued = is_field_true(&all, "queued");
+		sent->repeated = is_field_true(&all, "repeated");
 	}
 	buf_free(&origin);
 	return good;
@@ -80,23 +82,23 @@ bool results_read_number(const char *json, uint64_t *number)
 {
 	struct scan_members all;
 
-	return scan_line(json, &all) &&
+	return scan_json_line(json, &all) &&
 	       read_number(&all, "number", UINT64_MAX, number);
 }
 
-static bool read_member(const char *line, seedpeer_result_taker *take,
-			void *ctx)
+static bool parse_member_result(const char *line, seedpeer_result_taker *take,
+				void *ctx)
 {
 	static const char *const keys[TEXTS] = { "name", "address", "result",
 						 "stderr", "data" };
 	struct buf texts[TEXTS] = { 0 }, *data = &texts[DATA];
 	struct scan_members all;
-	bool good = scan_line(line, &all);
+	bool good = scan_json_line(line, &all);
 	uint64_t status;
 
 	for (int i = 0; i < TEXTS && good; i++)
 		good = read_text(&all, keys[i], &texts[i]);
-	if (good && find(&all, "encoding", '"') != NULL)
+	if (good && find_json_field(&all, "encoding", '"') != NULL)
 		good = base64_decode(data->data, data->len, data->data,
 				     data->len, &data->len) == ERR_OK &&
 		       buf_text(data) != NULL;
@@ -109,7 +111,7 @@ static bool read_member(const char *line, seedpeer_result_taker *take,
 			     read_number(&all, "status", INT32_MAX, &status)
 				     ? (int)status
 				     : -1,
-			     is_true(&all, "truncated") });
+			     is_field_true(&all, "truncated") });
 	for (int i = 0; i < TEXTS; i++)
 		buf_free(&texts[i]);
 	return good;
@@ -130,10 +132,10 @@ bool results_read_members(char *json, seedpeer_result_taker *take, void *ctx,
 	bool good;
 
 	replace_nuls(json);
-	good = scan_line(strsep(&json, "\n"), &head) &&
+	good = scan_json_line(strsep(&json, "\n"), &head) &&
 	       read_text(&head, "summary", summary);
-	*ok = good && is_true(&head, "ok");
+	*ok = good && is_field_true(&head, "ok");
 	while (good && take != NULL && json != NULL && *json != '\0')
-		good = read_member(strsep(&json, "\n"), take, ctx);
+		good = parse_member_result(strsep(&json, "\n"), take, ctx);
 	return good;
 }

@@ -14,7 +14,8 @@
 
 #define WAIT_MAX_MS 86400000
 
-/* A daemon cannot apply these for one of its clients. */
+/* Settings that make the program run its own member, because a daemon cannot
+ * apply them for a single client. */
 static const char *const need_a_member[] = {
 	"peer.listen",
 	"peer.advertise",
@@ -51,7 +52,7 @@ static int add_topic(struct setup *s, const char *pattern)
 	return why != NULL ? failure(EINVAL, "%s", why) : 0;
 }
 
-static int set_wait(struct setup *s, const char *value)
+static int set_wait_option(struct setup *s, const char *value)
 {
 	int64_t ms = 0;
 
@@ -63,7 +64,8 @@ static int set_wait(struct setup *s, const char *value)
 	return 0;
 }
 
-/* Tries the setting on the defaults, so that seedpeer_set reports a mistake. */
+/* Stores a setting for the start. It is first tried on a default configuration,
+ * so that seedpeer_set itself can report a mistake. */
 static int add_setting(seedpeer *p, const char *key, const char *text)
 {
 	struct setup *s = &p->setup;
@@ -76,7 +78,7 @@ static int add_setting(seedpeer *p, const char *key, const char *text)
 	config_init(trial);
 	if (config_set_text(trial, text, &why) != ERR_OK)
 		rc = failure(EINVAL, "%s: %s", key, why);
-	free(trial); /* `why` may point into it */
+	free(trial); /* not earlier: `why` may point into `trial` */
 	if (rc < 0)
 		return rc;
 	buf_add(&s->settings, text, strlen(text) + 1);
@@ -110,7 +112,7 @@ int seedpeer_set(seedpeer *p, const char *key, const char *value)
 	if (strcmp(key, "topic") == 0)
 		return add_topic(&p->setup, value);
 	if (strcmp(key, "wait") == 0)
-		return set_wait(&p->setup, value);
+		return set_wait_option(&p->setup, value);
 	buf_fmt(&text, "%s=%s", key, value);
 	rc = buf_text(&text) != NULL ? add_setting(p, key, text.data)
 				     : failure_of(ERR_NOMEM);
@@ -118,7 +120,7 @@ int seedpeer_set(seedpeer *p, const char *key, const char *value)
 	return rc;
 }
 
-static int replace(char **field, const char *text)
+static int replace_string(char **field, const char *text)
 {
 	char *copy = strdup(text);
 
@@ -139,7 +141,7 @@ int seedpeer_load(seedpeer *p, const char *path)
 		return failure(EINVAL, "the path is NULL");
 	if (faccessat(AT_FDCWD, path, R_OK, AT_EACCESS) != 0)
 		return failure(errno, "%s: %s", path, strerror(errno));
-	return replace(&p->setup.path, path);
+	return replace_string(&p->setup.path, path);
 }
 
 int seedpeer_seed(seedpeer *p, const char *name)
@@ -150,7 +152,7 @@ int seedpeer_seed(seedpeer *p, const char *name)
 		return rc;
 	if (name == NULL)
 		return failure(EINVAL, "the name is NULL");
-	return replace(&p->setup.seed, name);
+	return replace_string(&p->setup.seed, name);
 }
 
 int seedpeer_log(seedpeer *p, int level, log_taker *take, void *ctx)
@@ -172,7 +174,7 @@ int seedpeer_log(seedpeer *p, int level, log_taker *take, void *ctx)
 	return 0;
 }
 
-static int anchor(char path[CONFIG_TEXT_MAX], const char *directory)
+static int make_path_absolute(char path[CONFIG_TEXT_MAX], const char *directory)
 {
 	char full[CONFIG_TEXT_MAX];
 	int n;
@@ -190,7 +192,7 @@ static int anchor(char path[CONFIG_TEXT_MAX], const char *directory)
 
 /* Makes paths absolute, so that the program can change its directory. They stay
  * relative if this user cannot reach the current directory by name. */
-static int anchor_paths(seedpeer *p, struct config *c)
+static int make_config_paths_absolute(seedpeer *p, struct config *c)
 {
 	struct profile *o = &p->profile;
 	char *paths[] = { p->config_path, c->control.directory,
@@ -207,11 +209,11 @@ static int anchor_paths(seedpeer *p, struct config *c)
 		o->config_path = p->config_path;
 	}
 	for (size_t i = 0; rc == 0 && i < sizeof paths / sizeof *paths; i++)
-		rc = anchor(paths[i], here);
+		rc = make_path_absolute(paths[i], here);
 	return rc;
 }
 
-static void describe(const struct setup *s, struct profile *o)
+static void fill_profile_from_setup(const struct setup *s, struct profile *o)
 {
 	bool own_member = s->own_peer || s->seed != NULL ||
 			  (s->state_given && !s->since_last);
@@ -251,8 +253,8 @@ int setup_read(seedpeer *p, struct buf *warnings)
 		return failure(EINVAL, "since_last: needs a [peer] state_dir");
 	c->gossip.catch_up |= s->since_last;
 	c->log.level = s->log_level;
-	describe(s, &p->profile);
-	rc = anchor_paths(p, c);
+	fill_profile_from_setup(s, &p->profile);
+	rc = make_config_paths_absolute(p, c);
 	if (rc == 0)
 		remembered_use(c);
 	return rc;

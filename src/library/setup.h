@@ -1,4 +1,5 @@
-/* The calls before seedpeer_start, and the options that result from them. */
+/* Collects the options that a program sets before seedpeer_start, and builds
+ * the handle's configuration from them. */
 #ifndef LIBRARY_SETUP_H
 #define LIBRARY_SETUP_H
 
@@ -6,8 +7,8 @@
 
 void setup_init(struct setup *s);
 void setup_free(struct setup *s);
-/* Reads the file and the environment, and applies the settings on top. Returns
- * 0 or a failure. *warnings gets the warnings about the file. */
+/* Reads the configuration file and the environment, and applies the program's
+ * settings on top. Returns 0 or -errno. *warnings gets the file's warnings. */
 int setup_read(seedpeer *p, struct buf *warnings);
 
 #endif

@@ -4,7 +4,9 @@
 
 #include "library/handle.h"
 
-/* Begins ask_call, unless rc, the result of checking the call, is a failure. */
+/* Starts a task that sends an RPC request to the daemon. rc is the result of
+ * validating the request; if it is negative, it is returned and nothing
+ * starts. */
 int task_begin_call(seedpeer *p, const char *request, int timeout_ms, int rc,
 		    seedpeer_task **task);
 /* Waits until the operation is complete, and returns the task. */

@@ -20,9 +20,9 @@ struct follower {
 	char filter[TOPIC_FILTER_MAX];
 };
 
-/* --- calls: each has its own connection --- */
+/* --- value requests; concurrent ones use separate connections --- */
 
-static struct value_client *take_client(seedpeer *p)
+static struct value_client *acquire_value_client(seedpeer *p)
 {
 	struct value_client *c = NULL;
 
@@ -55,8 +55,9 @@ int values_conclude(seedpeer *p, const char *keys, struct value_result r,
 			  : failure(rc, "%s", r.reason);
 }
 
-static int call(seedpeer *p, enum value_action action, const char *keys,
-		struct bytes data, struct buf *out)
+static int send_value_request(seedpeer *p, enum value_action action,
+			      const char *keys, struct bytes data,
+			      struct buf *out)
 {
 	char key[TOPIC_MAX + 1];
 	struct msg_value_request q = {
@@ -67,7 +68,7 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	};
 	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
 				     : handle_check_running(p);
-	struct value_client *c = rc == 0 ? take_client(p) : NULL;
+	struct value_client *c = rc == 0 ? acquire_value_client(p) : NULL;
 	struct value_result r;
 
 	if (c == NULL)
@@ -109,7 +110,7 @@ int seedpeer_get(seedpeer *p, const char *key, struct seedpeer_value **value)
 	if (value == NULL)
 		return failure(EINVAL,
 			       "the output pointer for the value is NULL");
-	rc = call(p, VALUE_GET, key, (struct bytes){ 0 }, &one);
+	rc = send_value_request(p, VALUE_GET, key, (struct bytes){ 0 }, &one);
 	found = bytes_of(&one);
 	*value = rc == 0 && record_next(&found, &r) ? events_copy_value(&r, 0)
 						    : NULL;
@@ -127,7 +128,8 @@ int seedpeer_list(seedpeer *p, const char *patterns,
 
 	if (take == NULL)
 		return failure(EINVAL, "the function is NULL");
-	rc = call(p, VALUE_LIST, patterns, (struct bytes){ 0 }, &all);
+	rc = send_value_request(p, VALUE_LIST, patterns, (struct bytes){ 0 },
+				&all);
 	n = values_sort(bytes_of(&all), false, &sorted);
 	for (size_t i = 0; i < n && rc == 0 && !sorted.failed; i++) {
 		struct seedpeer_value *v = events_copy_value(
@@ -157,7 +159,8 @@ int values_perform(seedpeer *p, int operation, const char *keys,
 	struct buf all = { 0 }, text = { 0 };
 	int rc = operation == SEEDPEER_FOLLOW
 			 ? seedpeer_follow(p, keys)
-			 : call(p, actions[operation], keys, data, &all);
+			 : send_value_request(p, actions[operation], keys, data,
+					      &all);
 
 	if (rc == 0 && json != NULL) {
 		values_format(&text, bytes_of(&all), true);
@@ -168,10 +171,10 @@ int values_perform(seedpeer *p, int operation, const char *keys,
 	return rc;
 }
 
-/* --- following --- */
+/* --- following changes of values --- */
 
-/* Queues a change. It waits while the queue is full, and the daemon meanwhile
- * skips superseded records. */
+/* Queues a value change as an event, and waits while the queue is full. The
+ * daemon meanwhile skips versions that newer ones replace. */
 static bool queue_change(void *follower, const struct record *r)
 {
 	struct parts *parts = ((struct follower *)follower)->parts;
@@ -183,8 +186,9 @@ static bool queue_change(void *follower, const struct record *r)
 	return true;
 }
 
-/* Reports an outage, and keeps trying. */
-static void *follow(void *follower)
+/* The thread of seedpeer_follow. It reports a failure as a SEEDPEER_CUT_OFF
+ * event, and retries until the handle is stopped. */
+static void *follower_thread_main(void *follower)
 {
 	struct follower *f = follower;
 	struct events *events = f->parts->events;
@@ -207,13 +211,14 @@ static int start_follower(seedpeer *p, struct follower *f)
 
 	if (!atomic_compare_exchange_strong(&p->parts.follower, &none, f))
 		return failure(EALREADY, "the peer already follows values");
-	e = thread_start(&f->thread, follow, f, "follower");
+	e = thread_start(&f->thread, follower_thread_main, f, "follower");
 	if (e != ERR_OK)
 		p->parts.follower = NULL;
 	return failure_of(e);
 }
 
-/* First requests an empty list, to check that the daemon serves values. */
+/* A list request that matches no key comes first, to check that the daemon
+ * serves values. */
 int seedpeer_follow(seedpeer *p, const char *patterns)
 {
 	struct msg_value_request q = { VALUE_FOLLOW,
@@ -221,16 +226,17 @@ int seedpeer_follow(seedpeer *p, const char *patterns)
 	struct value_result r = value_request_check(&q);
 	struct buf none = { 0 };
 	struct follower *f;
-	int rc = r.status != VALUE_OK ? failure(EINVAL, "%s", r.reason)
-				      : call(p, VALUE_LIST, TOPIC_FILTER_NONE,
-					     q.data, &none);
+	int rc = r.status != VALUE_OK
+			 ? failure(EINVAL, "%s", r.reason)
+			 : send_value_request(p, VALUE_LIST, TOPIC_FILTER_NONE,
+					      q.data, &none);
 
 	if (rc < 0)
 		return rc;
 	f = malloc(sizeof *f);
 	if (f == NULL)
 		return failure_of(ERR_NOMEM);
-	*f = (struct follower){ &p->parts, .client = take_client(p) };
+	*f = (struct follower){ &p->parts, .client = acquire_value_client(p) };
 	value_request_keys(&q, f->filter);
 	rc = f->client != NULL ? start_follower(p, f) : failure_of(ERR_NOMEM);
 	if (rc < 0) {

@@ -1,4 +1,4 @@
-/* Values, through the daemon of this machine. */
+/* The library's calls that read and write values through the local daemon. */
 #ifndef LIBRARY_VALUES_H
 #define LIBRARY_VALUES_H
 
@@ -6,13 +6,14 @@
 #include "wire/record.h"
 #include "wire/record.h"
 
-/* Performs an operation of seedpeer_begin_value. Returns 0 or a failure. */
+/* Runs an operation of seedpeer_begin_value to its end. Returns 0 or -errno. */
 int values_perform(seedpeer *p, int operation, const char *keys,
 		   struct bytes data, char **json);
-/* Ends the follower and closes the idle connections, after the stop. */
+/* Joins the thread of seedpeer_follow, and closes the idle connections to the
+ * daemon. The handle must be stopped. */
 void values_end(struct parts *parts);
-/* Logs the warning of a result and returns 0, or returns its failure. error: 0,
- * or the errno to use in place of that of its status. */
+/* Converts a result to 0 or -errno, and logs any warning of a successful one. A
+ * nonzero `error` overrides the errno that r.status would give. */
 int values_conclude(seedpeer *p, const char *keys, struct value_result r,
 		    int error);
 
