@@ -7,7 +7,8 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
-/* Appends to the release, up to the end of its signature. */
+/* Reads a release's text up to the end of its signature, and parses it. The
+ * text is appended to any bytes already in r->text. */
 static bool read_release(struct release *r, FILE *in)
 {
 	char *end = r->text + strlen(r->text);
@@ -88,8 +89,9 @@ bool bundle_load(struct bundle *b, const struct arguments *a)
 		       FAIL("invalid bundle: %s", error_text());
 	ok = read_target(r, a->operands[0], &target) &&
 	     (a->remove || pack_source(b, a->operands[1], a->key));
-	/* Pushes that start together can read the same microsecond, and would
-	 * share their keys. */
+	/* The serial is the time in microseconds, with the pid as its last
+	 * three digits. Pushes that start together could otherwise get the same
+	 * serial, and overwrite each other's values. */
 	r->serial = (uint64_t)(clock_wall_ms() * 1000 + getpid() % 1000);
 	ok = ok && release_compose(r, target.data);
 	buf_free(&target);

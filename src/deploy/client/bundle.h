@@ -1,4 +1,5 @@
-/* A release with its content, as the operator makes and signs it. */
+/* A bundle: the signed description of a release together with the archive of
+ * its files. The operator's machine creates it. */
 #ifndef DEPLOY_BUNDLE_H
 #define DEPLOY_BUNDLE_H
 
@@ -7,11 +8,13 @@
 
 struct bundle {
 	struct release release;
-	FILE *content; /* a temporary file; empty for a removal */
+	/* The archive, in a temporary file. It is empty if the release removes
+	 * the target. */
+	FILE *content;
 };
 
-/* Makes an unsigned bundle from TARGET and SOURCE, or reads a signed one for
- * "-". */
+/* Builds an unsigned bundle from the operands TARGET and SOURCE. If the first
+ * operand is "-", reads a signed bundle from stdin instead. */
 bool bundle_load(struct bundle *b, const struct arguments *a);
 bool bundle_sign(struct bundle *b, const char *key);
 

@@ -4,8 +4,9 @@
 #include "base/path.h"
 #include "deploy/client/tool.h"
 
-/* Lists an entry, because diff shows no modes, links or empty files. */
-static bool list_node(void *file, const struct tree_node *node)
+/* Writes a line with a file's type, mode and path, because diff(1) would not
+ * show changes of modes, symbolic links or empty files. */
+static bool write_listing_line(void *file, const struct tree_node *node)
 {
 	char line[2 * PATH_MAX], link[PATH_MAX] = "", shown[4 * PATH_MAX];
 	mode_t mode = node->stat.st_mode;
@@ -19,9 +20,10 @@ static bool list_node(void *file, const struct tree_node *node)
 	return true;
 }
 
-/* Removes a link, at which diff fails if only one side has it. Escapes a name
- * that would break diff's lines; a hash keeps the result unique. */
-static bool tame_node(void *unused, const struct tree_node *node)
+/* Prepares an unpacked file for diff(1). Removes a symbolic link, because diff
+ * fails if only one side has it. Escapes a name with a tab or newline, and adds
+ * a hash to keep it unique. */
+static bool sanitize_for_diff(void *unused, const struct tree_node *node)
 {
 	struct hash hash = hash_of(node->name, strlen(node->name));
 	char name[NAME_MAX + 1];
@@ -38,8 +40,10 @@ static bool tame_node(void *unused, const struct tree_node *node)
 	       FAIL("%s: %m", node->path);
 }
 
-/* Creates the folder `side`. Its file `target` also lists the entries. */
-static bool unpack(const char *side, const struct release *r, FILE *content)
+/* Unpacks a release into the new folder `side`. The files go to side/content,
+ * and side/target gets the target file followed by a list of those files. */
+static bool unpack_release(const char *side, const struct release *r,
+			   FILE *content)
 {
 	const char *target = strstr(r->text, "\n\n") + 2;
 	char path[PATH_MAX], text[TARGET_MAX + 1];
@@ -53,13 +57,15 @@ static bool unpack(const char *side, const struct release *r, FILE *content)
 	fprintf(file, "%.*s\n", (int)target_decode(text), text);
 	FORMAT(path, "%s/content", side);
 	ok = archive_unpack(content, path, true) &&
-	     tree_walk(path, (struct tree_visitor){ list_node, file, false }) &&
-	     tree_walk(path, (struct tree_visitor){ tame_node, NULL, true });
+	     tree_walk(path, (struct tree_visitor){ write_listing_line, file,
+						    false }) &&
+	     tree_walk(path,
+		       (struct tree_visitor){ sanitize_for_diff, NULL, true });
 	return fclose(file) == 0 ? ok : FAIL("cannot write: %m");
 }
 
 /* Prints a file, and escapes control characters other than tab and newline. */
-static void print_visible(FILE *file)
+static void print_file_escaped(FILE *file)
 {
 	struct buf raw = { 0 }, out = { 0 };
 
@@ -78,9 +84,11 @@ static void print_visible(FILE *file)
 	buf_free(&raw);
 }
 
-/* Downloads and unpacks a release, or creates an empty folder for NULL. */
-static bool fetch(seedpeer *p, const char *side, const struct release *r,
-		  seedpeer_progress *watch)
+/* Downloads a release and unpacks it into the folder `side`. If r is NULL, the
+ * folder stays empty. */
+static bool download_and_unpack(seedpeer *p, const char *side,
+				const struct release *r,
+				seedpeer_progress *watch)
 {
 	FILE *file;
 	bool ok;
@@ -92,12 +100,12 @@ static bool fetch(seedpeer *p, const char *side, const struct release *r,
 	ok = r->content.size == 0 ||
 	     network_ok(seedpeer_get_fd(p, key_of_release(KEY_CONTENT, r).text,
 					fileno(file), watch, NULL));
-	ok = ok && unpack(side, r, file);
+	ok = ok && unpack_release(side, r, file);
 	fclose(file);
 	return ok;
 }
 
-static bool compare(char *folder, char *old)
+static bool run_diff_and_print(char *folder, char *old)
 {
 	char *argv[] = {
 		"env", "-C", folder, "diff", "-ruN", old, "new", NULL
@@ -108,7 +116,7 @@ static bool compare(char *folder, char *old)
 	if (file == NULL)
 		return false;
 	status = tool_run(argv, file, false);
-	print_visible(file);
+	print_file_escaped(file);
 	fclose(file);
 	return status > 1 ? FAIL("diff failed") : status >= 0;
 }
@@ -124,15 +132,16 @@ bool diff_print(const struct fleet *f, const struct bundle *b,
 	if (mkdtemp(folder) == NULL)
 		return FAIL("%s: %m", folder);
 	FORMAT(side, "%s/new", folder);
-	ok = unpack(side, &b->release, b->content);
+	ok = unpack_release(side, &b->release, b->content);
 	for (size_t i = 0; ok && i < f->count; i++) {
 		bool found =
 			fleet_stable(f, b->release.name, &f->machines[i], &r);
 
 		FORMAT(side, "%s/%s", folder, found ? r.version : "none");
 		if (tree_stat(side).st_mode == 0)
-			ok = fetch(f->peer, side, found ? &r : NULL, watch) &&
-			     compare(folder, path_name(side));
+			ok = download_and_unpack(f->peer, side,
+						 found ? &r : NULL, watch) &&
+			     run_diff_and_print(folder, path_name(side));
 	}
 	return tree_remove(folder) && ok;
 }

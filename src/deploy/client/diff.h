@@ -5,7 +5,8 @@
 #include "deploy/client/bundle.h"
 #include "deploy/client/fleet.h"
 
-/* Prints a diff for each stable release that selects one of the machines. */
+/* Prints a diff between the bundle and each stable release that applies to one
+ * of the selected machines. */
 bool diff_print(const struct fleet *f, const struct bundle *b,
 		seedpeer_progress *watch);
 

@@ -1,9 +1,11 @@
-/* The messenger, which is the agent's unprivileged process for questions. It
- * does not share the courier's waits for installations. */
+/* The messenger: the agent's unprivileged process for `deploy run` and `deploy
+ * check`. It is separate, so that a long installation does not delay
+ * answers. */
 #ifndef DEPLOY_MESSENGER_H
 #define DEPLOY_MESSENGER_H
 
-/* Works until the responder closes its channel. */
+/* Runs the messenger until the root process behind the socket `responder`
+ * closes it. */
 void messenger_run(int responder, const char *config);
 
 #endif

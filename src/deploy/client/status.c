@@ -3,8 +3,10 @@
 
 #include <sys/param.h>
 
-/* Returns whether to print the target: a retired one only if it is named. */
-static bool is_shown(const struct fleet *f, const char *target, bool named)
+/* Returns whether to print the target. A target that all machines have removed
+ * is printed only if the user `named` it. */
+static bool should_print_target(const struct fleet *f, const char *target,
+				bool named)
 {
 	enum verdict v;
 
@@ -15,20 +17,24 @@ static bool is_shown(const struct fleet *f, const char *target, bool named)
 	return false;
 }
 
-/* Prints the lines of a target, and returns whether they pass. */
-static bool show(const struct fleet *f, const char *target, bool named)
+/* Prints a target's line for each machine. Returns false if the command should
+ * exit with a failure. */
+static bool print_target_status(const struct fleet *f, const char *target,
+				bool named)
 {
 	bool passes = true;
 	enum verdict v;
 
-	if (!is_shown(f, target, named)) {
+	if (!should_print_target(f, target, named)) {
 		if (named)
 			SAY("no machine has the target %s", target);
 		return !named;
 	}
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
 		if (fleet_judge(f, target, m, &v)) {
-			if (!f->json) /* `push` has said it */
+			/* In text output, omit where files were moved aside;
+			 * `deploy push` has already shown that. */
+			if (!f->json)
 				*m->result.aside = '\0';
 			fleet_print(f, target, m, v);
 			passes &= verdict_passes_status(m, v, f->all);
@@ -55,7 +61,7 @@ int command_status(const struct arguments *a)
 			    KEY_RELEASE "> " KEY_RESULT "> " KEY_AGENT ">");
 	for (*name = '\0';
 	     status == EXIT_DONE && fleet_next_target(&f, a, name);)
-		if (a->count > 0 || is_shown(&f, name, false))
+		if (a->count > 0 || should_print_target(&f, name, false))
 			f.target_width = MAX(f.target_width, (int)strlen(name));
 	if (status == EXIT_DONE && a->metrics)
 		puts("# HELP " FLEET_METRIC
@@ -64,7 +70,7 @@ int command_status(const struct arguments *a)
 	else if (status == EXIT_DONE && f.target_width == 0)
 		SAY("nothing is deployed");
 	while (f.target_width > 0 && fleet_next_target(&f, a, name))
-		if (!show(&f, name, a->count > 0) && !a->metrics)
+		if (!print_target_status(&f, name, a->count > 0) && !a->metrics)
 			status = EXIT_FAILED;
 	fleet_close(&f);
 	return status;

@@ -6,13 +6,16 @@
 
 /* Returns the folder for temporary files. */
 const char *tool_folder(void);
-/* Returns a temporary file with this text, at its start, or NULL. */
+/* Returns a temporary file that contains `text` and is positioned at its start,
+ * or NULL on error. */
 FILE *tool_file(const char *text, size_t n);
-/* Runs a program in this session, where it can ask for a passphrase. It reads
- * `file` to its end, and appends its output; with `quiet`, also its errors.
- * Returns its exit status, or -1 with the error set. */
+/* Runs a program that keeps the terminal, so it can ask for a passphrase.
+ * `file` is its stdin and stdout, so the output follows the input there. With
+ * `quiet`, stderr goes there too. Returns the exit status, or -1 with the error
+ * text set. */
 int tool_run(char *const *argv, FILE *file, bool quiet);
-/* Signs the text with ssh-keygen in a namespace, and appends the signature. */
+/* Signs the text with ssh-keygen, in the signature namespace `space`, and
+ * appends the signature to it. */
 bool tool_sign(struct buf *text, const char *space, const char *key);
 
 #endif

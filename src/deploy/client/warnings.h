@@ -4,13 +4,15 @@
 
 #include "deploy/client/network.h"
 
-/* Warns if the source at `root` is empty, or has set-id bits or the private
- * key, and if `keep` is ambiguous. `key` may be NULL. */
+/* Warns if the source at `root` is empty, has setuid or setgid files, or
+ * contains the private signing key, and if the target's `keep` setting is
+ * ambiguous. `key` is the signing key's path, or NULL. */
 void warn_of_source(const struct release *r, const char *root, FILE *content,
 		    const char *key);
 /* Warns that a file is installed without its set-id bits. */
 void warn_of_set_ids(const char *file, const char *where);
-/* Names the stable releases that a new list of signers does not permit. */
+/* If release r replaces the list of allowed signers, warns of each stable
+ * release whose signer the new list does not allow. */
 void warn_of_revocation(seedpeer *p, const struct release *r, FILE *content);
 
 #endif

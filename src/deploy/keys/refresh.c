@@ -1,5 +1,5 @@
-/* `deploy refresh`: takes a new network key before the daemons start, so that
- * they do not link to a machine that was excluded in the meantime. */
+/* `deploy refresh`: fetches a new network key before the daemons start, so that
+ * they do not connect to a machine that was excluded while this one was off. */
 #include "base/commands.h"
 #include "deploy/command.h"
 #include "deploy/pure/key_state.h"
@@ -8,15 +8,17 @@
 
 #include <sys/stat.h>
 
-static bool take(void *store, const char *text, uint64_t serial)
+static bool install_fetched_notice(void *store, const char *text,
+				   uint64_t serial)
 {
 	if (!keystore_take(store, text, serial))
 		SAY("%s", error_text());
 	return true;
 }
 
-/* Returns the exit status, and says the reason for a failure. */
-static int conclude(const struct keystore *k, const struct fetcher *f)
+/* Returns the exit status for the state of the network key, and prints the
+ * reason for a failure. */
+static int report_key_state(const struct keystore *k, const struct fetcher *f)
 {
 	enum network_key_state state =
 		key_state_of(f->accepted, f->refused, f->answered,
@@ -48,7 +50,8 @@ int command_refresh(const struct arguments *a)
 {
 	static struct keystore store;
 	struct keystore *k = &store;
-	struct fetcher f = { k, a->user, take, .ctx = k, .tries_key = true };
+	struct fetcher f = { k, a->user, install_fetched_notice, .ctx = k,
+			     .tries_key = true };
 	struct key_id tried;
 
 	umask(022);
@@ -61,5 +64,5 @@ int command_refresh(const struct arguments *a)
 	fetch_all(&f, k->notice.head.serial);
 	if (!key_id_equal(&tried, &k->keys.v[0].id))
 		fetch_all(&f, k->notice.head.serial);
-	return conclude(k, &f);
+	return report_key_state(k, &f);
 }

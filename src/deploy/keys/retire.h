@@ -5,9 +5,10 @@
 
 #include "deploy/keys/inquiry.h"
 
-/* Forgets each name that the notice bans, and deletes its agent's values. Seeds
- * that must first verify a machine get until the deadline.
- * It fails while this machine lacks the notice's key. */
+/* Makes the network forget each machine that the notice bans, and deletes its
+ * agent's values. Retries until the deadline, because a seed may first have to
+ * verify the machine. Fails while this machine does not use the new network
+ * key. */
 bool retire_excluded(const struct inquiry *q, const struct key_notice *n,
 		     int64_t deadline_ms);
 
