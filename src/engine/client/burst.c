@@ -30,7 +30,7 @@ struct burst {
 	struct queue *draining;
 	struct mutex mu; /* guards `filling` and `scheduled` (burst.mu) */
 	struct queue *filling;
-	bool scheduled; /* the worker is submitted or running */
+	bool scheduled; /* the drain job is queued or running */
 	/* The last field, so that burst_new need not touch these pages, and
 	 * unused ones take no memory. */
 	struct queue queues[2];

@@ -18,7 +18,7 @@ struct client;
 struct client_state {
 	bool connected;
 	uint16_t port; /* the port of the last daemon; 0 before the first */
-	bool full;     /* the backlog is full */
+	bool full;     /* too much is unacknowledged; senders must wait */
 	/* The last acknowledgement came from the daemon's journal, not a
 	 * neighbor. */
 	bool queued;
@@ -31,8 +31,9 @@ struct client_state {
 	bool blocked;
 	/* When the daemon last reported that it waits for a slow neighbor. */
 	int64_t held_ms;
-	/* Message counts, as in struct backlog. `unsent` counts those that no
-	 * daemon can have received. */
+	/* Counts of messages: all that were added, those that are finished,
+	 * those of them whose outcome is unknown, and those that no daemon can
+	 * have received. */
 	uint64_t added, confirmed, abandoned, unsent;
 };
 

@@ -279,7 +279,8 @@ enum err endpoint_flush(struct endpoint *e, struct patience w)
 	uint64_t abandoned = client_state(e->client).abandoned;
 
 	if (w.cancel != NULL && *w.cancel)
-		/* Return first, to keep ERR_RESET for the next flush. */
+		/* Leave `reported` unchanged, so that the next flush can still
+		 * return ERR_RESET. */
 		return ERR_STOPPED;
 	if (err == ERR_OK && e->gave_up)
 		warn_without_daemon(e);
@@ -329,7 +330,7 @@ void endpoint_stop(struct endpoint *e)
 	e->stopped = true;
 }
 
-/* --- publishing --- */
+/* --- publishing messages --- */
 
 /* Waits while too many messages are unacknowledged or a send queue is full. */
 static enum err wait_for_send_room(struct endpoint *e,

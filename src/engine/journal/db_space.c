@@ -15,7 +15,8 @@
 /* Free disk space into which the block file does not grow. */
 #define DISK_RESERVE (16 * MIB)
 #define FREE_PAGES_MAX (4 * MIB)
-#define DELETE_RESERVE (MIB / 2) /* free space kept for deletions */
+/* Disk space that new values must leave free, so that deleting still works. */
+#define DELETE_RESERVE (MIB / 2)
 /* The most WAL space that writing one value takes: the pages of the new record,
  * those of the old one, which are zeroed, and some B-tree pages. */
 #define RECORD_LOG_MAX (2 * RECORD_MAX + 16384)
@@ -226,7 +227,8 @@ enum err db_shrink(struct db *d, bool *convertible)
 		e = measure_disk_usage(d);
 	if (e == ERR_OK)
 		e = query_pages_as_bytes(d, COUNT_FREE_PAGES, &free_bytes);
-	/* Rows of just over half a page take twice their size in a copy. */
+	/* A converted copy may need twice the used size, because a row of just
+	 * over half a page takes a whole page. */
 	*convertible = e == ERR_OK && !d->can_shrink &&
 		       db_has_room(d, 2 * (d->bytes - free_bytes));
 	if (d->kind == DB_VALUES && d->disk_is_short)
