@@ -6,13 +6,16 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define BURST_MS 100 /* between an answer and the next POST */
+/* A POST that comes this soon after the answer to the last one is part of a
+ * burst. */
+#define BURST_MS 100
 #define PROBE_MS 5000
 
-/* Python's requests reads a stream without a charset as Latin-1, but other
- * clients compare its type exactly. So only a client that accepts any type is
- * told the charset. The others get ASCII, which needs none. */
-static bool names_charset(const struct http_exchange *x)
+/* Returns whether the Content-Type of an event stream should name the charset.
+ * Python's requests assumes Latin-1 without it, but other clients compare the
+ * type exactly. So only a client that accepts any type is told the charset. The
+ * others get ASCII, which needs none. */
+static bool should_send_charset(const struct http_exchange *x)
 {
 	const char *accept = mhd.lookup_connection_value(
 		x->connection, MHD_HEADER_KIND, "Accept");
@@ -20,16 +23,16 @@ static bool names_charset(const struct http_exchange *x)
 	return accept != NULL && strcmp(accept, "*/*") == 0;
 }
 
-/* Some answers contain texts of other peers, so browsers get a strict policy.
- */
+/* Some answers contain text from other peers, so the headers include a strict
+ * Content-Security-Policy. */
 static bool add_headers(struct MHD_Response *r, const struct http_exchange *x)
 {
 	const struct http_answer *a = &x->answer;
 	const char *const headers[][2] = {
-		{ "Content-Type", a->stream && names_charset(x)
+		{ "Content-Type", a->stream && should_send_charset(x)
 					  ? "text/event-stream; charset=utf-8"
 					  : a->type },
-		{ "Connection", x->stays ? NULL : "close" },
+		{ "Connection", x->keep_alive ? NULL : "close" },
 		{ "Cache-Control", "no-store" },
 		{ "X-Content-Type-Options", "nosniff" },
 		{ "Content-Security-Policy",
@@ -53,16 +56,16 @@ static bool add_headers(struct MHD_Response *r, const struct http_exchange *x)
 	return true;
 }
 
-static void suspend(struct http_exchange *x)
+static void suspend_exchange(struct http_exchange *x)
 {
 	x->suspended = true;
 	mhd.suspend_connection(x->connection);
 }
 
-/* Adds a comment to the idle stream of a half-closed client, if one is due.
- * Only sending tells whether the client still reads: if it has closed its
- * socket, its machine resets the connection. */
-static bool probe(struct http_exchange *x)
+/* Adds a comment line to the idle event stream of a half-closed client, if a
+ * probe is due. Only sending shows whether the client still reads: if it has
+ * closed its socket, its machine resets the connection. */
+static bool probe_half_closed_client(struct http_exchange *x)
 {
 	if (!x->half_closed || clock_ms() < x->probe_ms)
 		return false;
@@ -71,19 +74,22 @@ static bool probe(struct http_exchange *x)
 	return true;
 }
 
-/* Returns whether there is something to send. */
+/* Polls the task that produces the answer. Returns whether there is something
+ * to send. */
 static bool poll_task(struct http_exchange *x)
 {
 	struct http_answer *a = &x->answer;
-	bool ready = a->task->poll(a->task, a, x->ending) || probe(x);
+	bool ready = a->task->poll(a->task, a, x->ending) ||
+		     probe_half_closed_client(x);
 
-	if (ready && a->stream && !names_charset(x))
+	if (ready && a->stream && !should_send_charset(x))
 		buf_escape_non_ascii(&a->body);
 	return ready;
 }
 
-/* Sets whether closing the socket resets the connection. A list in parts ends
- * with its connection, so only a reset says that it was cut short. */
+/* Sets whether closing the socket resets the connection. A list that is sent in
+ * parts has no Content-Length, so only a reset tells the client that it was
+ * truncated. */
 static void reset_on_close(struct http_exchange *x, bool on)
 {
 	x->partial = on;
@@ -102,7 +108,7 @@ void http_exchange_end_list(struct http_exchange *x, bool failed)
 	reset_on_close(x, false);
 }
 
-static ssize_t end_body(struct http_exchange *x, bool failed)
+static ssize_t end_response_body(struct http_exchange *x, bool failed)
 {
 	http_exchange_end_list(x, failed);
 	return failed ? MHD_CONTENT_READER_END_WITH_ERROR
@@ -117,13 +123,13 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 
 	(void)position;
 	if (a->body.len == 0 && (x->ending || !(a->stream || a->more)))
-		return end_body(x, a->more);
+		return end_response_body(x, a->more);
 	if (a->body.len == 0 && !poll_task(x)) {
-		suspend(x);
+		suspend_exchange(x);
 		return 0;
 	}
 	if (a->body.failed)
-		return end_body(x, true);
+		return end_response_body(x, true);
 	n = a->body.len < max ? a->body.len : max;
 	memcpy(out, a->body.data, n);
 	buf_drop(&a->body, n);
@@ -132,11 +138,11 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 	return (ssize_t)n;
 }
 
-static void set_stays(struct http_exchange *x, bool stays)
+static void set_keep_alive(struct http_exchange *x, bool keep_alive)
 {
-	x->kept->count -= x->stays;
-	x->stays = stays && x->kept->count < HTTP_KEPT_MAX;
-	x->kept->count += x->stays;
+	x->kept->count -= x->keep_alive;
+	x->keep_alive = keep_alive && x->kept->count < HTTP_KEPT_MAX;
+	x->kept->count += x->keep_alive;
 }
 
 static enum MHD_Result send_answer(struct http_exchange *x)
@@ -151,7 +157,7 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 		return MHD_NO;
 	if (posted)
 		x->kept->posted_ms = clock_ms();
-	set_stays(x, posted && x->may_stay && !x->ending);
+	set_keep_alive(x, posted && x->keep_alive_wanted && !x->ending);
 	if (a->stream)
 		mhd.set_connection_option(x->connection,
 					  MHD_CONNECTION_OPTION_TIMEOUT, 0U);
@@ -165,7 +171,9 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 	}
 	if (r == NULL)
 		return MHD_NO;
-	if (a->more) { /* a small client cannot decode chunks */
+	/* Answer as HTTP/1.0, because simple clients cannot decode chunked
+	 * encoding. */
+	if (a->more) {
 		mhd.set_response_options(r, MHD_RF_HTTP_VERSION_1_0_ONLY,
 					 MHD_RO_END);
 		reset_on_close(x, true);
@@ -214,7 +222,7 @@ const char *http_argument(const struct http_request *q, const char *name)
 		name);
 }
 
-static enum http_method method_of(const char *name)
+static enum http_method parse_method(const char *name)
 {
 	if (strcmp(name, "GET") == 0 || strcmp(name, "HEAD") == 0)
 		return HTTP_GET;
@@ -225,7 +233,7 @@ static enum http_method method_of(const char *name)
 	return strcmp(name, "POST") == 0 ? HTTP_POST : HTTP_OTHER;
 }
 
-static const char *header(struct MHD_Connection *c, const char *name)
+static const char *get_header(struct MHD_Connection *c, const char *name)
 {
 	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
@@ -237,11 +245,12 @@ static const char *header(struct MHD_Connection *c, const char *name)
 static bool wants_keep_alive(const struct http_exchange *x)
 {
 	struct MHD_Connection *c = x->connection;
-	const char *wish = header(c, "Connection");
+	const char *wish = get_header(c, "Connection");
 
 	if (wish == NULL)
 		return clock_ms() - x->kept->posted_ms < BURST_MS &&
-		       header(c, "Accept-Encoding") && header(c, "User-Agent");
+		       get_header(c, "Accept-Encoding") &&
+		       get_header(c, "User-Agent");
 	return strcasestr(wish, "keep-alive") != NULL &&
 	       strcasestr(wish, "close") == NULL;
 }
@@ -250,24 +259,25 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 			 const char *path)
 {
 	struct MHD_Connection *c = x->connection;
-	const char *encoding = header(c, "Accept-Encoding");
+	const char *encoding = get_header(c, "Accept-Encoding");
 
-	/* The header marks Python's http.client, which fails on a timeout. */
-	x->reuses = x->stays ||
+	/* "Accept-Encoding: identity" marks Python's http.client, which fails
+	 * if the server has closed its idle connection. */
+	x->reuses = x->keep_alive ||
 		    (encoding != NULL && strcmp(encoding, "identity") == 0);
 	x->request = (struct http_request){
-		.method = method_of(method),
+		.method = parse_method(method),
 		.path = path,
-		.host = header(c, "Host"),
-		.content_type = header(c, "Content-Type"),
-		.authorization = header(c, "Authorization"),
-		.last_event_id = header(c, "Last-Event-ID"),
-		.conditional =
-			header(c, "If-Match") || header(c, "If-None-Match"),
+		.host = get_header(c, "Host"),
+		.content_type = get_header(c, "Content-Type"),
+		.authorization = get_header(c, "Authorization"),
+		.last_event_id = get_header(c, "Last-Event-ID"),
+		.conditional = get_header(c, "If-Match") ||
+			       get_header(c, "If-None-Match"),
 		.truncated = x->has_nul,
 		.connection = c,
 	};
-	x->may_stay = wants_keep_alive(x);
+	x->keep_alive_wanted = wants_keep_alive(x);
 	x->request.body_limit = http_body_limit(x->pages, &x->request);
 }
 
@@ -283,7 +293,9 @@ enum MHD_Result http_exchange_answer(struct http_exchange *x)
 {
 	struct http_answer *a = &x->answer;
 
-	if (a->task != NULL) /* it has been resumed */
+	/* A task exists if the connection was suspended for it, and has now
+	 * been resumed. */
+	if (a->task != NULL)
 		return send_answer(x);
 	x->request.body = buf_text(&x->upload);
 	if (x->request.body == NULL || x->ending)
@@ -293,7 +305,7 @@ enum MHD_Result http_exchange_answer(struct http_exchange *x)
 	buf_free(&x->upload);
 	if (a->task == NULL || a->stream)
 		return send_answer(x);
-	suspend(x);
+	suspend_exchange(x);
 	return MHD_YES;
 }
 
@@ -317,5 +329,5 @@ void http_exchange_finish(struct http_exchange *x)
 void http_exchange_clear(struct http_exchange *x)
 {
 	http_exchange_finish(x);
-	set_stays(x, false);
+	set_keep_alive(x, false);
 }

@@ -1,5 +1,6 @@
-/* The current request of a connection and its answer, which is immediate,
- * deferred or a stream. For the server's thread. */
+/* An exchange is the current request of an HTTP connection, and its answer. The
+ * answer is sent at once, completed later by an http_task, or streamed. Only
+ * the HTTP server's thread calls these functions. */
 #ifndef IO_ADMIN_HTTP_EXCHANGE_H
 #define IO_ADMIN_HTTP_EXCHANGE_H
 
@@ -8,9 +9,10 @@
 
 #define HTTP_KEPT_MAX 128
 
+/* The keep-alive state that all connections of a server share. */
 struct http_kept {
 	size_t count;      /* connections that stay open after a POST */
-	int64_t posted_ms; /* when the last POST was answered */
+	int64_t posted_ms; /* When the last successful POST was answered. */
 };
 
 struct http_exchange {
@@ -20,16 +22,23 @@ struct http_exchange {
 	struct http_request request;
 	struct http_answer answer;
 	struct buf upload;
-	bool may_stay; /* the client wants keep-alive */
-	bool stays;    /* it is one of the kept ones */
-	bool reuses;   /* the client is known to reuse its connection */
-	bool has_nul;  /* in the path, escaped */
-	bool partial;  /* a list in parts has begun and not ended */
+	bool keep_alive_wanted; /* The client wants keep-alive. */
+	/* The connection stays open after the answer, and counts in
+	 * kept->count. */
+	bool keep_alive;
+	bool reuses;  /* the client is known to reuse its connection */
+	bool has_nul; /* The request's path contains %00, an escaped NUL. */
+	/* A list is being sent in several parts, and is not complete yet. */
+	bool partial;
 	bool suspended;
-	bool ending; /* the next poll resumes and ends it */
+	/* The connection is to be closed. If it is suspended, the next
+	 * http_exchange_poll resumes it for that. */
+	bool ending;
 
-	bool half_closed; /* the client of a stream sends no more */
-	int64_t probe_ms; /* when to check next that it still reads */
+	/* The client of a stream has shut down its sending side. */
+	bool half_closed;
+	/* When to check next whether a half-closed client still reads. */
+	int64_t probe_ms;
 };
 
 void http_exchange_begin(struct http_exchange *x, const char *method,
@@ -38,11 +47,12 @@ void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n);
 enum MHD_Result http_exchange_answer(struct http_exchange *x);
 /* Resumes a suspended connection if its task has something to send. */
 void http_exchange_poll(struct http_exchange *x);
-/* Ends a list in parts, if one is being sent. A failure resets the connection
- * at once, because the library would shut it down in order before it closes the
- * socket, and the list would look complete. */
+/* Ends a list that is being sent in parts, if there is one. With `failed`,
+ * resets the connection at once. Otherwise libmicrohttpd would shut it down
+ * gracefully, and the client would take the truncated list for complete. */
 void http_exchange_end_list(struct http_exchange *x, bool failed);
-/* Prepares for the next request, if there is one. */
+/* Releases the request's task and buffers, so that the connection can serve
+ * another request. */
 void http_exchange_finish(struct http_exchange *x);
 void http_exchange_clear(struct http_exchange *x);
 

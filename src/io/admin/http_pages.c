@@ -30,8 +30,8 @@ static void answer_health(const struct http_pages *p, struct http_answer *a)
 		http_say(a, HTTP_UNAVAILABLE, trouble);
 }
 
-static void answer_figures(const struct http_pages *p, bool metrics,
-			   struct http_answer *a)
+static void answer_status_or_metrics(const struct http_pages *p, bool metrics,
+				     struct http_answer *a)
 {
 	a->type = metrics ? "text/plain; version=0.0.4; charset=utf-8"
 			  : "application/json";
@@ -57,10 +57,10 @@ static void answer_page(const struct http_pages *p,
 	else if (health)
 		answer_health(p, a);
 	else
-		answer_figures(p, metrics, a);
+		answer_status_or_metrics(p, metrics, a);
 }
 
-static bool is_api(const char *path)
+static bool is_api_path(const char *path)
 {
 	return strcmp(path, "/v1") == 0 ||
 	       strncmp(path, "/v1/", strlen("/v1/")) == 0;
@@ -68,7 +68,7 @@ static bool is_api(const char *path)
 
 size_t http_body_limit(const struct http_pages *p, const struct http_request *q)
 {
-	return p->api != NULL && is_api(q->path)
+	return p->api != NULL && is_api_path(q->path)
 		       ? p->api->body_limit(p->api->ctx, q)
 		       : HTTP_BODY_MAX;
 }
@@ -76,7 +76,7 @@ size_t http_body_limit(const struct http_pages *p, const struct http_request *q)
 void http_route(const struct http_pages *p, const struct http_request *q,
 		struct http_answer *a)
 {
-	if (!is_api(q->path))
+	if (!is_api_path(q->path))
 		answer_page(p, q, a);
 	else if (p->api != NULL)
 		p->api->answer(p->api->ctx, q, a);

@@ -14,25 +14,31 @@
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
-/* Connections without a task; one more evicts the oldest. API clients connect
- * in bursts, so they get more room, and time to send their requests. */
+/* Limits on plain connections, which have neither a task nor keep-alive. At the
+ * limit, a new connection evicts the oldest. API clients connect in bursts, so
+ * with the API the limit is higher, and no connection is evicted during its
+ * first API_GRACE_MS. */
 #define PLAIN_MAX 64
 #define API_PLAIN_MAX 256
 #define API_GRACE_MS 5000
 #define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX + HTTP_KEPT_MAX)
 
 #define IDLE_S 5U
-/* Timeout of a kept connection whose client may be waiting for it to close. An
- * unusual value, so that it does not coincide with a periodic POST. */
+/* Idle timeout of a keep-alive connection whose client may be waiting for it to
+ * close. The value is unusual so that it does not coincide with a periodic
+ * POST. */
 #define UNUSED_S 7U
 #define ACCEPT_BURST 16
 #define ACCEPT_PAUSE_MS 50
-#define HANG_UPS 64 /* handled at a time */
+#define HANG_UPS 64 /* The most hang-up events that one epoll_wait returns. */
 #define DRAIN_MS 300
 #define DRAIN_STEP_MS 10
-#define FLUSH_RUNS 4 /* to resume, and to send the head, body and end */
-/* For each connection, touched as needed. A browser sends all cookies of the
- * host, and the library stores them twice. */
+/* Runs of libmicrohttpd at shutdown: one each to resume a connection, and to
+ * send the headers, the body and its end. */
+#define FLUSH_RUNS 4
+/* libmicrohttpd's memory limit for each connection; pages are touched only as
+ * needed. It is large because a browser sends all cookies of the host, and the
+ * library stores them twice. */
 #define MEMORY_BYTES ((size_t)128 * 1024)
 
 struct client {
@@ -47,22 +53,26 @@ struct http_server {
 	struct http_pages pages;
 	pthread_t thread;
 	int listener, stop_fd, epoll_fd;
-	int streams_fd; /* epoll; the library does not watch suspended streams
-			 */
-	int64_t accept_ms, step_ms; /* when each is next due */
+	/* An epoll set that reports hang-ups of event streams, because
+	 * libmicrohttpd does not watch suspended connections. */
+	int streams_fd;
+	/* When accepting resumes after a pause, and when api->step is next
+	 * due. */
+	int64_t accept_ms, step_ms;
 	struct http_kept kept;
 	size_t count;
 	struct client *clients[CLIENTS_MAX];
 };
 
-static enum MHD_Result answer(struct http_server *s, struct client *c)
+static enum MHD_Result answer_request(struct http_server *s, struct client *c)
 {
 	struct epoll_event hang_up = { EPOLLRDHUP | EPOLLET, { .ptr = c } };
 	enum MHD_Result result;
 
 	c->exchange.request.fd = c->fd;
 	result = http_exchange_answer(&c->exchange);
-	/* If this fails, the next heartbeat notices a closed stream. */
+	/* Watch an event stream for a hang-up. If epoll_ctl fails, the next
+	 * heartbeat still notices a closed stream. */
 	if (c->exchange.answer.stream)
 		(void)epoll_ctl(s->streams_fd, EPOLL_CTL_ADD, c->fd, &hang_up);
 	return result;
@@ -76,9 +86,10 @@ static struct client *client_of(struct MHD_Connection *connection)
 		->socket_context;
 }
 
-/* Sees the target before it is unescaped. */
-static void *on_target(void *ctx, const char *target,
-		       struct MHD_Connection *connection)
+/* libmicrohttpd calls this with the request's URI before unescaping it, while a
+ * %00 in the path can still be detected. */
+static void *on_raw_uri(void *ctx, const char *target,
+			struct MHD_Connection *connection)
 {
 	struct client *c = client_of(connection);
 
@@ -89,8 +100,9 @@ static void *on_target(void *ctx, const char *target,
 	return NULL;
 }
 
-/* Runs for the head, for each piece of the body, and at the end. Even a refusal
- * waits for the end, or a client that is still sending might not see it. */
+/* libmicrohttpd calls this for the headers, for each piece of the body, and at
+ * the end of the request. Even a refusal is sent only at the end, because a
+ * client that is still sending might not see it. */
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 				  const char *path, const char *method,
 				  const char *version, const char *piece,
@@ -101,7 +113,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	(void)version;
 	if (c == NULL)
 		return MHD_NO;
-	if (*state == NULL && c->exchange.stays)
+	if (*state == NULL && c->exchange.keep_alive)
 		mhd.set_connection_option(
 			connection, MHD_CONNECTION_OPTION_TIMEOUT, IDLE_S);
 	if (*state == NULL)
@@ -109,7 +121,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	else if (*piece_size > 0)
 		http_exchange_upload(&c->exchange, piece, *piece_size);
 	else
-		return answer(ctx, c);
+		return answer_request(ctx, c);
 	*state = c;
 	*piece_size = 0;
 	return MHD_YES;
@@ -118,8 +130,9 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 /* Keeps the connection open after a completed POST. If the client reuses it, it
  * gets no timeout, which could coincide with the next POST; TCP keepalive
  * detects a machine that is gone. */
-static void on_completed(void *ctx, struct MHD_Connection *connection,
-			 void **state, enum MHD_RequestTerminationCode code)
+static void on_request_completed(void *ctx, struct MHD_Connection *connection,
+				 void **state,
+				 enum MHD_RequestTerminationCode code)
 {
 	struct client *c = *state;
 	bool failed = code != MHD_REQUEST_TERMINATED_COMPLETED_OK;
@@ -128,7 +141,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection,
 	if (c == NULL)
 		return;
 	http_exchange_end_list(&c->exchange, failed);
-	if (failed || !c->exchange.stays)
+	if (failed || !c->exchange.keep_alive)
 		return;
 	http_exchange_finish(&c->exchange);
 	mhd.set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
@@ -176,7 +189,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection,
 }
 
 /* Returns the connection that a new one would evict; NULL if there is room. */
-static struct client *find_victim(const struct http_server *s)
+static struct client *find_client_to_evict(const struct http_server *s)
 {
 	size_t plain = 0,
 	       max = s->pages.api != NULL ? API_PLAIN_MAX : PLAIN_MAX;
@@ -186,7 +199,7 @@ static struct client *find_victim(const struct http_server *s)
 		struct client *c = s->clients[i];
 
 		if (c->exchange.answer.task != NULL || c->exchange.ending ||
-		    c->exchange.stays)
+		    c->exchange.keep_alive)
 			continue;
 		plain++;
 		if (oldest == NULL || c->since_us < oldest->since_us)
@@ -197,7 +210,7 @@ static struct client *find_victim(const struct http_server *s)
 
 static bool accept_client(struct http_server *s)
 {
-	struct client *victim = find_victim(s);
+	struct client *victim = find_client_to_evict(s);
 	struct sockaddr_storage from;
 	socklen_t size = sizeof from;
 	bool full = victim != NULL && s->pages.api != NULL &&
@@ -215,12 +228,13 @@ static bool accept_client(struct http_server *s)
 		victim->exchange.ending = true;
 		sock_shutdown(victim->fd);
 	}
-	/* On failure the library closes the descriptor. */
+	/* On failure, libmicrohttpd closes the file descriptor. */
 	return mhd.add_connection(s->daemon, fd, (struct sockaddr *)&from,
 				  size) == MHD_YES;
 }
 
-/* Ends the streams whose connections are reset, and probes the half-closed. */
+/* Ends each event stream whose connection was reset, and starts probing each
+ * whose client has only half-closed. */
 static void handle_hang_ups(struct http_server *s)
 {
 	struct epoll_event events[HANG_UPS];
@@ -237,8 +251,9 @@ static void handle_hang_ups(struct http_server *s)
 	}
 }
 
-/* Returns whether a deferred answer is still pending. */
-static bool step(struct http_server *s, bool stopping)
+/* Runs one step of the API, and polls all suspended connections. Returns
+ * whether a deferred answer is still pending. */
+static bool run_api_step(struct http_server *s, bool stopping)
 {
 	const struct http_api *api = s->pages.api;
 	bool pending = false;
@@ -257,13 +272,13 @@ static bool step(struct http_server *s, bool stopping)
 	return pending;
 }
 
-/* Ends all exchanges, because the library aborts if it is stopped with a
- * suspended connection. */
-static void drain(struct http_server *s)
+/* Gives pending answers DRAIN_MS, then ends all requests. libmicrohttpd aborts
+ * if it is stopped with a suspended connection. */
+static void drain_connections(struct http_server *s)
 {
 	int64_t deadline_ms = clock_ms() + DRAIN_MS;
 
-	while (step(s, true) && clock_ms() < deadline_ms)
+	while (run_api_step(s, true) && clock_ms() < deadline_ms)
 		poll(NULL, 0, DRAIN_STEP_MS);
 	for (size_t i = 0; i < s->count; i++) {
 		s->clients[i]->exchange.ending = true;
@@ -275,7 +290,7 @@ static void drain(struct http_server *s)
 		http_exchange_end_list(&s->clients[i]->exchange, true);
 }
 
-static int timeout_ms(const struct http_server *s, bool paused)
+static int poll_timeout_ms(const struct http_server *s, bool paused)
 {
 	int ms = paused ? clock_left(s->accept_ms) : -1;
 	MHD_UNSIGNED_LONG_LONG library_ms;
@@ -287,8 +302,9 @@ static int timeout_ms(const struct http_server *s, bool paused)
 	return ms;
 }
 
-/* Returns false when the server has to stop. */
-static bool serve_once(struct http_server *s)
+/* Runs one iteration of the event loop. Returns false when the server has to
+ * stop. */
+static bool poll_and_dispatch(struct http_server *s)
 {
 	enum { STOP, ACCEPT, WAKE, STREAMS, LIBRARY, COUNT };
 	const struct http_api *api = s->pages.api;
@@ -301,7 +317,7 @@ static bool serve_once(struct http_server *s)
 		[LIBRARY] = { s->epoll_fd, POLLIN, 0 },
 	};
 
-	if (poll(fds, COUNT, timeout_ms(s, paused)) < 0)
+	if (poll(fds, COUNT, poll_timeout_ms(s, paused)) < 0)
 		poll(NULL, 0, ACCEPT_PAUSE_MS);
 	if (fds[STREAMS].revents != 0)
 		handle_hang_ups(s);
@@ -309,23 +325,23 @@ static bool serve_once(struct http_server *s)
 		if (!accept_client(s))
 			break;
 	if (api != NULL && (fds[WAKE].revents != 0 || clock_ms() >= s->step_ms))
-		(void)step(s, false);
+		(void)run_api_step(s, false);
 	mhd.run(s->daemon);
 	return fds[STOP].revents == 0;
 }
 
-static void *run(void *arg)
+static void *run_server_thread(void *arg)
 {
 	struct http_server *s = arg;
 
-	while (serve_once(s))
+	while (poll_and_dispatch(s))
 		;
 	if (s->pages.api != NULL)
-		drain(s);
+		drain_connections(s);
 	return NULL;
 }
 
-static bool start_library(struct http_server *s)
+static bool start_mhd_daemon(struct http_server *s)
 {
 	s->daemon = mhd.start_daemon(
 		MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET |
@@ -334,8 +350,8 @@ static bool start_library(struct http_server *s)
 		on_connection, s, MHD_OPTION_CONNECTION_LIMIT,
 		(unsigned)CLIENTS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S,
 		MHD_OPTION_CONNECTION_MEMORY_LIMIT, MEMORY_BYTES,
-		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s,
-		MHD_OPTION_URI_LOG_CALLBACK, on_target, s, MHD_OPTION_END);
+		MHD_OPTION_NOTIFY_COMPLETED, on_request_completed, s,
+		MHD_OPTION_URI_LOG_CALLBACK, on_raw_uri, s, MHD_OPTION_END);
 	if (s->daemon == NULL)
 		return false;
 	s->epoll_fd = mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)
@@ -343,7 +359,7 @@ static bool start_library(struct http_server *s)
 	return true;
 }
 
-static void destroy(struct http_server *s)
+static void destroy_server(struct http_server *s)
 {
 	int saved = errno;
 
@@ -368,10 +384,10 @@ struct http_server *http_server_start(int listener,
 	s->stop_fd = eventfd(0, EFD_CLOEXEC);
 	s->streams_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (s->stop_fd >= 0 && s->streams_fd >= 0 &&
-	    fcntl(listener, F_SETFL, O_NONBLOCK) == 0 && start_library(s) &&
-	    thread_start(&s->thread, run, s, "http") == ERR_OK)
+	    fcntl(listener, F_SETFL, O_NONBLOCK) == 0 && start_mhd_daemon(s) &&
+	    thread_start(&s->thread, run_server_thread, s, "http") == ERR_OK)
 		return s;
-	destroy(s);
+	destroy_server(s);
 	return NULL;
 }
 
@@ -379,5 +395,5 @@ void http_server_stop(struct http_server *s)
 {
 	(void)!eventfd_write(s->stop_fd, 1);
 	thread_join(s->thread);
-	destroy(s);
+	destroy_server(s);
 }

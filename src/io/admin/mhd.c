@@ -3,7 +3,7 @@
 #include <dlfcn.h>
 #include <stddef.h>
 
-#if MHD_VERSION < 0x00097002 /* enum MHD_Result */
+#if MHD_VERSION < 0x00097002 /* older versions lack enum MHD_Result */
 #error "libmicrohttpd 0.9.71 or later is required"
 #endif
 

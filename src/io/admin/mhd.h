@@ -28,7 +28,8 @@
 
 #define MHD_POINTER(name) __typeof__(MHD_##name) *(name);
 
-/* mhd.NAME is MHD_NAME once mhd_load has succeeded. */
+/* Pointers to libmicrohttpd's functions: after mhd_load has succeeded, mhd.NAME
+ * calls MHD_NAME. */
 extern struct mhd_functions {
 	MHD_FUNCTIONS(MHD_POINTER)
 } mhd;

@@ -6,8 +6,9 @@
 
 #define CHECK_MS 5
 
-/* Begins or continues an attempt. Returns ERR_TIMEOUT while it is open. */
-static enum err advance(const struct addr *to, int *fd)
+/* Starts or checks a non-blocking connect. Returns ERR_TIMEOUT while it is in
+ * progress. */
+static enum err start_or_check_connect(const struct addr *to, int *fd)
 {
 	if (*fd >= 0)
 		return sock_await_connect(*fd, 0);
@@ -35,7 +36,8 @@ struct addr family_test(const char *host, const struct addr *slow, int fd,
 
 		for (size_t i = 0; i < open && winner == n; i++) {
 			enum err e = ended[i] ? ERR_TIMEOUT
-					      : advance(&v[i], &fds[i]);
+					      : start_or_check_connect(&v[i],
+								       &fds[i]);
 
 			winner = e == ERR_OK ? i : n;
 			failed += e != ERR_TIMEOUT;

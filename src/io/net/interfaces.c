@@ -10,7 +10,7 @@
 
 #define ADDRESSES_MAX 256
 
-static struct addr address_of(const struct sockaddr *any)
+static struct addr addr_from_sockaddr(const struct sockaddr *any)
 {
 	int family = any != NULL ? any->sa_family : AF_UNSPEC;
 	const void *name = any;
@@ -35,7 +35,7 @@ bool interfaces_have(const struct addr *a)
 	if (found || getifaddrs(&all) != 0)
 		return found;
 	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
-		struct addr own = address_of(i->ifa_addr);
+		struct addr own = addr_from_sockaddr(i->ifa_addr);
 
 		found |= addr_same_host(&own, a);
 	}
@@ -45,7 +45,7 @@ bool interfaces_have(const struct addr *a)
 
 /* Returns whether the interface is a bridge to containers or virtual machines.
  * Docker names its bridges br- and 12 hexadecimal digits. */
-static bool leads_to_guests(const char *interface)
+static bool is_virtual_bridge(const char *interface)
 {
 	static const char *const prefixes[] = { "docker", "virbr",   "lxcbr",
 						"lxdbr",  "incusbr", "cni",
@@ -59,11 +59,12 @@ static bool leads_to_guests(const char *interface)
 	       strspn(interface + 3, "0123456789abcdef") == 12;
 }
 
-/* Uses ioctl, because getifaddrs needs netlink, which the services may not use.
- * An alias is named like "eth0:1". */
+/* Uses ioctl, because getifaddrs needs netlink, which our systemd units forbid.
+ * Interface aliases, such as "eth0:1", are skipped. */
 void interfaces_outward(struct addr *a)
 {
-	static const uint8_t guest[] = { 10, 0, 2, 15 }; /* VirtualBox, QEMU */
+	/* The address that the NAT of VirtualBox and QEMU gives a guest. */
+	static const uint8_t guest[] = { 10, 0, 2, 15 };
 	struct ifreq v[ADDRESSES_MAX] = { 0 };
 	struct ifconf all = { .ifc_len = sizeof v, .ifc_req = v };
 	int fd = -1;
@@ -71,13 +72,13 @@ void interfaces_outward(struct addr *a)
 	if (sock_open(a, &fd) != ERR_OK || ioctl(fd, SIOCGIFCONF, &all) != 0)
 		all.ifc_len = 0;
 	for (struct ifreq *i = v; i < v + all.ifc_len / (int)sizeof *v; i++) {
-		struct addr own = address_of(&i->ifr_addr);
+		struct addr own = addr_from_sockaddr(&i->ifr_addr);
 
 		if (ioctl(fd, SIOCGIFFLAGS, i) != 0 ||
 		    (i->ifr_flags & (IFF_RUNNING | IFF_LOOPBACK)) !=
 			    IFF_RUNNING ||
 		    strchr(i->ifr_name, ':') != NULL ||
-		    leads_to_guests(i->ifr_name) ||
+		    is_virtual_bridge(i->ifr_name) ||
 		    (own.ip[0] == 169 && own.ip[1] == 254))
 			continue;
 		memcpy(a->ip, own.ip, sizeof a->ip);

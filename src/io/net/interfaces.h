@@ -1,15 +1,17 @@
-/* The addresses of this machine. Binding does not tell, because any address can
- * be bound under ip_nonlocal_bind. Any thread. */
+/* Lists the addresses of this machine's network interfaces. A trial bind is no
+ * substitute, because under ip_nonlocal_bind any address can be bound.
+ * Thread-safe. */
 #ifndef IO_NET_INTERFACES_H
 #define IO_NET_INTERFACES_H
 
 #include "base/addr.h"
 
-/* Returns whether the host of that address is this machine. */
+/* Returns whether the IP address of `a` belongs to this machine. Loopback and
+ * wildcard addresses do. */
 bool interfaces_have(const struct addr *a);
-/* Sets the host of an IPv4 address to the first at which other machines may
- * reach this one, if any. Bridges for guests do not count, and a hypervisor's
- * NAT only if there is no other. */
+/* Sets a->ip to the first local IPv4 address that other machines may be able to
+ * reach, if there is one. Skips bridges to containers and virtual machines, and
+ * uses a hypervisor's NAT address only as a last resort. */
 void interfaces_outward(struct addr *a);
 
 #endif

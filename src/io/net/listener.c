@@ -7,7 +7,8 @@
 #include <poll.h>
 #include <string.h>
 
-/* A port that is free at the first address may be taken at another one. */
+/* Attempts for port 0: the port that the kernel picks for one address family
+ * may be taken in the other. */
 #define PORTS_TRIED 16
 
 static const uint8_t own_name[4] = { 127, 0, 1, 1 };
@@ -22,7 +23,8 @@ enum err listener_resolve(const char *host, uint16_t port,
 			  struct addr out[SOCK_RESOLVE_MAX], size_t *n,
 			  bool *itself)
 {
-	/* An outdated address would end the program, so this is patient. */
+	/* Wait long for the name server, because failing to bind an outdated
+	 * cached address would end the program. */
 	enum err e = lookup(host, port, NULL, LOOKUP_SLOW_MS, out, n);
 
 	*itself = false;
@@ -36,8 +38,9 @@ enum err listener_resolve(const char *host, uint16_t port,
 	return e;
 }
 
-static enum err open_all(struct listener *l, const struct addr *addrs, size_t n,
-			 struct addr *bound)
+static enum err open_listening_sockets(struct listener *l,
+				       const struct addr *addrs, size_t n,
+				       struct addr *bound)
 {
 	struct addr a, real;
 	enum err e = sock_listen(&addrs[0], &l->fds[0], bound);
@@ -71,7 +74,7 @@ enum err listener_open(struct listener *l, const struct addr *addrs, size_t n,
 
 	*l = (struct listener){ .n = 0 };
 	while (e != ERR_OK && tries-- > 0) {
-		e = open_all(l, addrs, n, bound);
+		e = open_listening_sockets(l, addrs, n, bound);
 		if (e != ERR_OK) {
 			listener_close(l);
 			if (errno != EADDRINUSE)
@@ -83,7 +86,7 @@ enum err listener_open(struct listener *l, const struct addr *addrs, size_t n,
 
 /* Waits for a connection, and selects its socket round-robin, so that a busy
  * address does not starve the other. */
-static enum err wait_caller(struct listener *l)
+static enum err wait_for_connection(struct listener *l)
 {
 	struct pollfd p[2];
 
@@ -103,7 +106,7 @@ enum err listener_accept(struct listener *l, int *fd, struct addr *remote)
 	enum err e = ERR_OK;
 
 	if (l->n > 1)
-		e = wait_caller(l);
+		e = wait_for_connection(l);
 	if (e == ERR_OK)
 		e = sock_accept(l->fds[l->last], fd, remote);
 	if (e != ERR_OK && errno == EAGAIN)

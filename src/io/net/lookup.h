@@ -1,71 +1,99 @@
-/* Name look-ups that do not depend on the name server. A name's last addresses
- * serve while its look-up is slow, and when it fails. getaddrinfo cannot be
- * interrupted, so a detached thread calls it, one at a time for each name. A
- * late answer serves the next caller. Any thread; w may be NULL. */
+/* Resolves host names, and survives a slow, failing or wrong name server.
+ *
+ * getaddrinfo cannot be interrupted, so a detached thread calls it, normally
+ * one at a time for each name. If the look-up is slow or fails, the caller gets
+ * the name's cached addresses, and a late answer updates the cache.
+ * remembered.h keeps the cache across restarts.
+ *
+ * An answer is "proven" once a seed has authenticated at one of its addresses.
+ * If a new answer leads to no seed, callers get the proven one for a while.
+ *
+ * Thread-safe: lookup.mu guards the cache. Every waker may be NULL. */
 #ifndef IO_LOOKUP_H
 #define IO_LOOKUP_H
 
 #include "io/net/remembered.h"
 #include "io/os/waker.h"
 
-/* How long a look-up may take before the last addresses serve. */
+/* How long a caller normally waits for a look-up before it uses the cached
+ * addresses. */
 #define LOOKUP_QUICK_MS 800
-#define LOOKUP_SLOW_MS 6000  /* a second name server is asked after 5 s */
-#define LOOKUP_GUESS_MS 1000 /* for a name without any, if a guess will do */
-/* After this, a name server is not just slow. */
+/* A wait long enough for the resolver to try its second name server, which it
+ * does after 5 s. */
+#define LOOKUP_SLOW_MS 6000
+/* The wait for a name without cached addresses, if the caller can manage with a
+ * guess. */
+#define LOOKUP_GUESS_MS 1000
+/* A name server that has not answered after this time counts as down, not just
+ * slow. */
 #define LOOKUP_SILENT_MS 15000
 
-/* As sock_resolve, with that patience; also ERR_STOPPED. */
+/* Resolves like sock_resolve, but returns the cached addresses, if any, once
+ * the look-up has failed or has run for patience_ms. Returns ERR_STOPPED if `w`
+ * is stopped. */
 enum err MUST_CHECK lookup(const char *host, uint16_t port, struct waker *w,
 			   int64_t patience_ms,
 			   struct addr out[SOCK_RESOLVE_MAX], size_t *n);
-/* Limits each wait for a look-up, for the rest of the process's life. */
+/* Caps every later wait for a look-up in this process at `ms`, or at
+ * LOOKUP_GUESS_MS if that is longer. */
 void lookup_limit(int64_t ms);
 /* Looks up the names of all seeds at once, and waits until the deadline at
  * most. lookup_last has the results. */
 void lookup_seeds(const struct config *c, int64_t deadline_ms);
-/* Returns how long its last call waited in vain, to be deducted from --wait. */
+/* Returns how long the last lookup_seeds waited if a look-up was still
+ * unanswered at its end, and otherwise 0. Commands deduct this time from
+ * --wait. */
 int64_t lookup_delay_ms(void);
-/* Returns the number of the last addresses of a name, without a look-up. */
+/* Copies a name's cached addresses to `out`, and returns their number. Starts
+ * no look-up. */
 size_t lookup_last(const char *host, uint16_t port,
 		   struct addr out[SOCK_RESOLVE_MAX]);
-/* Returns why those may be outdated: ERR_TIMEOUT while a look-up runs, or its
- * error. Otherwise ERR_OK. */
+/* Waits briefly for a running look-up, and returns why the cached addresses may
+ * be outdated: the last look-up's error, or else ERR_TIMEOUT if one still runs.
+ * Returns ERR_OK if they are current. */
 enum err lookup_doubt(const char *host);
-/* Returns the error that makes the last addresses serve, once until the name
- * resolves again. ERR_NOT_FOUND may follow another error. Otherwise ERR_OK. */
+/* Returns the error for which a name's cached addresses are being used, if it
+ * has changed since the last call, and otherwise ERR_OK. After ERR_NOT_FOUND,
+ * nothing more is reported until the name resolves again. */
 enum err lookup_news(const char *host);
-/* Starts a look-up even if one runs, because that one may use former settings
- * of the resolver. Returns false if the host is an address. */
+/* Starts a look-up even if one is running, because that one may use outdated
+ * resolver settings. Returns false if `host` is a numeric address. */
 bool lookup_restart(const char *host);
-/* Returns the latest result since then, or ERR_TIMEOUT while there is none.
- * A new address is ERR_MISLED until a seed has authenticated there. */
+/* Returns the result of the latest look-up, or ERR_TIMEOUT if none has ended
+ * since lookup_restart. If all addresses have changed, returns ERR_MISLED until
+ * a seed has authenticated at a new one. */
 enum err lookup_result(const char *host);
-/* Repeats an overdue look-up in a child, which saves the answer. A command
- * calls this as it ends, or it would never learn from a slow name server. */
+/* Repeats an overdue look-up in a child process, which saves the answer on
+ * disk. A short-lived command calls this as it exits; otherwise it would never
+ * cache the answer of a slow name server. */
 void lookup_hand_over(const char *host);
-/* Returns whether the name no longer has an address that has just failed. It
- * awaits a running look-up, unless the one before it has failed; less long if
- * the seed has become `dispensable` by then. */
+/* Returns whether `host` no longer resolves to `from`, an address that has just
+ * failed. Waits for a running look-up, unless the previous one failed. The wait
+ * is shorter if *dispensable says that the caller can do without this seed. */
 bool lookup_has_moved(const char *host, const struct addr *from,
 		      struct waker *w, int64_t deadline_ms,
 		      const _Atomic bool *dispensable);
-/* Records that a seed has authenticated there, which retires the name's former
- * addresses. switched: its usual family has failed, so keep this one. */
+/* Records that a seed has authenticated at `who`, which retires the name's
+ * former addresses. With `switched`, the usual address family has failed, and
+ * that of `who` is preferred from now on. */
 void lookup_confirm(const char *host, const struct addr *who, bool switched);
-/* Returns whether lookup_confirm has retired that address, and the name has not
- * regained it. It starts no look-up. */
+/* Returns whether `host` has moved away from `a`: the address is neither in the
+ * latest answer, nor in the one confirmed by lookup_confirm. Starts no
+ * look-up. */
 bool lookup_is_retired(const char *host, const struct addr *a);
-/* Records that no seed answers. If the name server's addresses are new, the
- * former ones then serve for a minute, or until they have failed once for each
- * of the name's `seeds`; meanwhile the error is ERR_MISLED. Returns whether
- * `who` is such a former address. ERR_KEY never leads back to one, because an
- * excluded seed may be there, and accept the old key. */
+/* Records that no seed answered at `who`, with error `e`. If the name's
+ * addresses are new and unconfirmed, look-ups then fall back to the former
+ * ones, and report ERR_MISLED. That lasts a minute, or until these have failed
+ * once for each of the name's `seeds`. ERR_KEY starts no fallback, because an
+ * excluded seed may be at a former address, and accept the old key. Returns
+ * whether `who` is a former address. */
 bool lookup_blame(const char *host, const struct addr *who, enum err e,
 		  size_t seeds);
-/* Returns the family in which to ask a name's seeds, or ADDR_NONE. */
+/* Returns the address family in which to contact a name's seeds, or ADDR_NONE
+ * if none has worked yet. */
 int lookup_family(const char *host);
-/* Reads the remembered addresses now, as before giving up privileges. */
+/* Loads a name's cached addresses from disk now, for example before the process
+ * drops its privileges. */
 void lookup_recall(const char *host);
 
 #endif

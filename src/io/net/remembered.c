@@ -15,7 +15,9 @@
 #define TEXT_MAX (sizeof HEAD + (size_t)SOCK_RESOLVE_MAX * ADDR_TEXT_MAX)
 #define FOLDERS_MAX 32
 
-static char *_Atomic folders[FOLDERS_MAX + 1]; /* only grows; ends with NULL */
+/* The cache directories, terminated by NULL. Entries are only added, so readers
+ * need no lock. */
+static char *_Atomic folders[FOLDERS_MAX + 1];
 
 void remembered_use_folder(const char *path)
 {
@@ -69,14 +71,15 @@ struct hostport_text remembered_proven(const char *host)
 	return name;
 }
 
-static bool make_path(const char *folder, const char *host, char out[PATH_MAX])
+static bool make_cache_path(const char *folder, const char *host,
+			    char out[PATH_MAX])
 {
 	return strchr(host, '/') == NULL &&
 	       snprintf(out, PATH_MAX, "%s/addresses-%s", folder, host) <
 		       PATH_MAX;
 }
 
-static struct addresses parse(char *text)
+static struct addresses parse_cache_file(char *text)
 {
 	struct addresses a = { 0 };
 
@@ -93,14 +96,15 @@ static struct addresses parse(char *text)
 	return a;
 }
 
-/* Reads one file, if it is this user's, or if its owner controls the folder. */
-static struct addresses read_file(const char *folder, const char *host,
-				  struct stat *st)
+/* Reads one cache file. It is trusted only if its owner alone can write it, and
+ * is this user or controls the directory. */
+static struct addresses read_cache_file(const char *folder, const char *host,
+					struct stat *st)
 {
 	char path[PATH_MAX], text[TEXT_MAX] = "";
 	int fd = -1;
 
-	if (make_path(folder, host, path))
+	if (make_cache_path(folder, host, path))
 		fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (fd >= 0 && fstat(fd, st) == 0 && S_ISREG(st->st_mode) &&
 	    (modes_judged(st) & (S_IWGRP | S_IWOTH)) == 0 &&
@@ -108,7 +112,7 @@ static struct addresses read_file(const char *folder, const char *host,
 	     directory_is_exclusive(folder, st->st_uid)))
 		(void)!read(fd, text, sizeof text - 1);
 	files_close(fd);
-	return parse(text);
+	return parse_cache_file(text);
 }
 
 struct addresses remembered_read(const char *host)
@@ -118,7 +122,7 @@ struct addresses remembered_read(const char *host)
 
 	for (size_t i = 0; folders[i] != NULL; i++) {
 		struct stat st = { 0 };
-		struct addresses a = read_file(folders[i], host, &st);
+		struct addresses a = read_cache_file(folders[i], host, &st);
 
 		if (a.n > 0 && (newest.n == 0 || st.st_mtime > changed)) {
 			newest = a;
@@ -149,12 +153,12 @@ void remembered_write(const char *host, const struct addresses *a, bool fresh)
 	}
 	for (size_t i = 0; a->n > 0 && folders[i] != NULL; i++) {
 		struct atomic_file file = { AT_FDCWD, .path = path };
-		struct addresses old = read_file(folders[i], host, &st);
+		struct addresses old = read_cache_file(folders[i], host, &st);
 
 		if ((old.n == 0 || (fresh && !addresses_are_same(a, &old))) &&
 		    stat(folders[i], &st) == 0 && st.st_uid == geteuid() &&
 		    (st.st_uid != 0 || directory_is_exclusive(folders[i], 0)) &&
-		    make_path(folders[i], host, path))
+		    make_cache_path(folders[i], host, path))
 			(void)files_write(&file, &text, OWN_RIGHTS(0644));
 	}
 	buf_free(&text);

@@ -1,5 +1,5 @@
-/* The files that hold the last addresses of names (docs/formats.md). They are
- * only a cache, so every fault counts as a missing file. Any thread. */
+/* The files that cache the addresses of host names (docs/formats.md). Since
+ * they are only a cache, any error counts as a missing file. Thread-safe. */
 #ifndef IO_REMEMBERED_H
 #define IO_REMEMBERED_H
 
@@ -8,26 +8,32 @@
 
 struct addresses {
 	size_t n;
-	struct addr v[SOCK_RESOLVE_MAX]; /* their ports mean nothing */
+	struct addr v[SOCK_RESOLVE_MAX]; /* the ports are ignored */
 };
 
-/* Adds a folder for the files, for the rest of the process's life. */
+/* Adds a directory in which this process reads and writes address cache files
+ * from now on. */
 void remembered_use_folder(const char *path);
-/* Adds the control directory and the state directories. */
+/* Uses the control directory and the state directories of `c` for address cache
+ * files. */
 void remembered_use(const struct config *c);
-/* Returns the newest addresses that no untrusted user can have written. */
+/* Returns the host's addresses from the newest cache file. Ignores files that
+ * an untrusted user could have written. */
 struct addresses remembered_read(const char *host);
-/* Saves the addresses in each folder that belongs to this user; for root, its
- * path must too. Unless they are `fresh` from the name server, they replace no
- * others. */
+/* Saves the addresses in each cache directory that this user owns; root must
+ * also own its whole path. An existing entry is replaced only if the addresses
+ * are `fresh` from the name server. */
 void remembered_write(const char *host, const struct addresses *a, bool fresh);
-/* Returns the name under which a host's proven addresses are remembered. */
+/* Returns "HOST@seed", the cache name for the host's last DNS answer that led
+ * to a seed. */
 struct hostport_text remembered_proven(const char *host);
 
 bool addresses_have(const struct addresses *a, const struct addr *host);
-/* Compares the first family and the hosts, whose order name servers vary. */
+/* Returns whether both lists hold the same IP addresses, and begin with the
+ * same family. The order is otherwise ignored, because name servers vary it. */
 bool addresses_are_same(const struct addresses *a, const struct addresses *b);
-/* Moves the addresses of that family to the front, and returns their number. */
+/* Moves the addresses of `family` to the front of `v`, and returns their
+ * number. */
 size_t addresses_part(struct addr *v, size_t n, int family);
 
 #endif

@@ -5,9 +5,11 @@
 
 #define BUFFER_BYTES 65536
 #define IDLE_MS 15000
-#define STALL_MS 60000     /* without room for a single byte */
-#define PROBED_MS 10000    /* a shorter silence costs no probe */
-#define KEEPALIVE_PROBES 6 /* a minute */
+/* Give up when the receiver has accepted no byte for this long. */
+#define STALL_MS 60000
+/* A silence shorter than this triggers no TCP keepalive probe. */
+#define PROBED_MS 10000
+#define KEEPALIVE_PROBES 6 /* one minute, at one TCP probe every 10 s */
 
 static enum err send_all(int fd, struct iovec v)
 {
@@ -40,7 +42,8 @@ void splice_copy(int from, int to, const atomic_uint *running,
 		e = sock_recv(from, buffer, sizeof buffer, &n, INT64_MAX);
 		*bytes += n;
 		quiet_ms = clock_ms() - heard_ms;
-		/* A link with rare pings needs no probes between them. */
+		/* Delay TCP keepalive by the silence just seen, so that a link
+		 * with rare pings is not probed between them. */
 		if (n > 0 && quiet_ms >= PROBED_MS)
 			sock_keep_alive(from, KEEPALIVE_PROBES,
 					(int)(quiet_ms / 1000));

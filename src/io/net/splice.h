@@ -4,9 +4,10 @@
 
 #include <stdatomic.h>
 
-/* Copies bytes until `from` ends, and passes the end on. Another thread copies
- * the other direction; *running counts both, and the caller decrements it. A
- * direction that is left alone ends when it is idle. Adds to *bytes. */
+/* Copies bytes from socket `from` to socket `to` until EOF or an error, then
+ * shuts `to` down. Adds their number to *bytes. Another thread copies the
+ * opposite direction. *running counts both threads, and the caller decrements
+ * it. Once the other has ended, this copy also ends when it is idle. */
 void splice_copy(int from, int to, const atomic_uint *running,
 		 atomic_uint_fast64_t *bytes);
 

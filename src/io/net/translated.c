@@ -44,7 +44,8 @@ bool translated_leads_here(const struct addr *a)
 			 sock_open(a, &out) == ERR_OK &&
 			 sock_connect(out, a, end_ms) == ERR_OK;
 
-	/* Members may already be dialing this port, hence the token. */
+	/* Members may already be dialing this port, so a random token
+	 * identifies our own connection. */
 	crypto_random(&sent, sizeof sent);
 	while (connected && !crypto_equal(&sent, &got) && clock_ms() < end_ms &&
 	       poll(&listener, 1, PROBE_MS / 10) == 1 &&
@@ -58,9 +59,10 @@ bool translated_leads_here(const struct addr *a)
 	return crypto_equal(&sent, &got);
 }
 
-/* Binds or connects to the mark. It is an abstract socket, which all users see,
- * exactly where loopback leads to its owner. */
-static int open_mark(const struct config_seed *seed, bool own)
+/* Binds (with `own`) or connects to the abstract socket that marks a local
+ * seed. All users of the network namespace see it, and exactly these reach the
+ * seed over loopback. */
+static int open_marker_socket(const struct config_seed *seed, bool own)
 {
 	struct hostport_text text = hostport_text(seed->host, seed->port);
 	struct hash id = hash_of(text.s, strlen(text.s));
@@ -77,12 +79,12 @@ static int open_mark(const struct config_seed *seed, bool own)
 
 int translated_mark(const struct config_seed *seed)
 {
-	return open_mark(seed, true);
+	return open_marker_socket(seed, true);
 }
 
 bool translated_is_marked(const struct config_seed *seed)
 {
-	int fd = open_mark(seed, false);
+	int fd = open_marker_socket(seed, false);
 
 	sock_close(fd);
 	return fd >= 0;

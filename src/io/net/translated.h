@@ -1,19 +1,22 @@
-/* Seeds whose address is on no interface, because a router or a cloud provider
- * translates it. Such a seed listens on all addresses. Its own machine may be
- * unable to dial the public one, so a mark tells programs there to use
- * loopback. Any thread. */
+/* Supports a seed whose public address is on no local interface, because a
+ * router or a cloud provider translates it (NAT). Such a seed listens on all
+ * addresses. Its own machine may be unable to dial the public one, so the seed
+ * binds an abstract socket, the mark, which tells local programs to use
+ * loopback. Thread-safe. */
 #ifndef IO_NET_TRANSLATED_H
 #define IO_NET_TRANSLATED_H
 
 #include "config/config.h"
 
-/* Returns the IPv4 address among those of a name, or else the IPv6 address, if
- * this machine lacks it. NULL otherwise, and for a name of several seeds. */
+/* Picks a name's IPv4 address from `v`, or else its IPv6 address, and returns
+ * it if no local interface has it. Returns NULL if it is local, or if the name
+ * has several addresses of that family. */
 const struct addr *translated_address(const struct addr *v, size_t n);
-/* Returns whether a connection to that address arrives at this machine. The
- * port must be free. Blocks for up to half a second. */
+/* Returns whether a connection to `a` arrives at this machine. The port must be
+ * free. Blocks for up to half a second. */
 bool translated_leads_here(const struct addr *a);
-/* Marks the seed as running here until sock_close of the result; or -1. */
+/* Announces to local programs that the seed runs on this machine, until the
+ * returned socket is passed to sock_close. Returns -1 on error. */
 int translated_mark(const struct config_seed *seed);
 bool translated_is_marked(const struct config_seed *seed);
 

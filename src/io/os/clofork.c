@@ -8,16 +8,18 @@
 #include <pthread.h>
 #include <unistd.h>
 
-/* Last in the lock order, and held during a fork. */
+/* Guards `marked`, and is held across a fork. It comes last in the lock
+ * order. */
 static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;
-static struct buf marked; /* a flag for each descriptor */
+/* One byte for each file descriptor: 1 if a forked child must close it. */
+static struct buf marked;
 
-static void lock(void)
+static void lock_fd_table(void)
 {
 	pthread_mutex_lock(&mu);
 }
 
-static void unlock(void)
+static void unlock_fd_table(void)
 {
 	pthread_mutex_unlock(&mu);
 }
@@ -28,15 +30,16 @@ static void close_in_child(void)
 		if (marked.data[fd] != 0)
 			close((int)fd);
 	marked.len = 0;
-	unlock();
+	unlock_fd_table();
 }
 
 bool clofork_init(void)
 {
-	return pthread_atfork(lock, unlock, close_in_child) == 0;
+	return pthread_atfork(lock_fd_table, unlock_fd_table, close_in_child) ==
+	       0;
 }
 
-static void mark_locked(int fd)
+static void mark_fd_locked(int fd)
 {
 	if (fd < 0)
 		return;
@@ -50,9 +53,9 @@ static void mark_locked(int fd)
 int clofork_mark(int fd)
 {
 	if (is_guest()) {
-		lock();
-		mark_locked(fd);
-		unlock();
+		lock_fd_table();
+		mark_fd_locked(fd);
+		unlock_fd_table();
 	}
 	return fd;
 }
@@ -63,10 +66,10 @@ static int open_socket(int domain, int type)
 
 	if (!is_guest())
 		return socket(domain, type | SOCK_CLOEXEC, 0);
-	lock();
+	lock_fd_table();
 	fd = socket(domain, type | SOCK_CLOEXEC, 0);
-	mark_locked(fd);
-	unlock();
+	mark_fd_locked(fd);
+	unlock_fd_table();
 	return fd;
 }
 
@@ -90,10 +93,10 @@ int clofork_accept(int listener, struct sockaddr *from, socklen_t *len)
 	 * it is reset, so accept4 then returns at once. */
 	if (poll(&(struct pollfd){ listener, POLLIN, 0 }, 1, -1) < 0)
 		return -1;
-	lock();
+	lock_fd_table();
 	fd = accept4(listener, from, len, SOCK_CLOEXEC);
-	mark_locked(fd);
-	unlock();
+	mark_fd_locked(fd);
+	unlock_fd_table();
 	return fd;
 }
 
@@ -102,13 +105,15 @@ void clofork_close(int fd)
 	int saved = errno;
 
 	if (fd >= 0 && is_guest()) {
-		lock();
+		lock_fd_table();
 		if ((size_t)fd < marked.len)
 			marked.data[fd] = 0;
 		close(fd);
-		unlock();
+		unlock_fd_table();
 	} else if (fd >= 0) {
-		close(fd); /* no retry on EINTR: Linux has closed it */
+		/* Do not retry on EINTR: Linux has already closed the file
+		 * descriptor. */
+		close(fd);
 	}
 	errno = saved;
 }

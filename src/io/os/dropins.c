@@ -10,9 +10,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define INI "*.[iI][nN][iI]" /* FNM_CASEFOLD would depend on the locale */
+/* Matches .ini in any case. FNM_CASEFOLD would depend on the locale. */
+#define INI "*.[iI][nN][iI]"
 
-static bool fail(struct buf *why, const char *path, const char *what)
+static bool fail_with_reason(struct buf *why, const char *path,
+			     const char *what)
 {
 	buf_reset(why);
 	(void)files_explain(why, path, what);
@@ -21,7 +23,7 @@ static bool fail(struct buf *why, const char *path, const char *what)
 
 /* Rejects hidden files, such as a deployment's staging folder, and backups.
  * x.ini.txt is no backup: Notepad saves x.ini under that name. */
-static int is_candidate(const struct dirent *e)
+static int is_dropin_candidate(const struct dirent *e)
 {
 	return *e->d_name != '.' && fnmatch("*[~#]", e->d_name, 0) != 0 &&
 	       (fnmatch(INI ".*", e->d_name, 0) != 0 ||
@@ -29,12 +31,13 @@ static int is_candidate(const struct dirent *e)
 		fnmatch("*.[tT][xX][tT]", e->d_name, 0) == 0);
 }
 
-static int by_bytes(const struct dirent **a, const struct dirent **b)
+static int compare_entry_names(const struct dirent **a, const struct dirent **b)
 {
 	return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static bool is_admitted(struct dropins *d, const char *path, struct buf *why)
+static bool is_path_trusted(struct dropins *d, const char *path,
+			    struct buf *why)
 {
 	if (d->is_trusted == NULL || d->is_trusted(path))
 		return true;
@@ -42,7 +45,7 @@ static bool is_admitted(struct dropins *d, const char *path, struct buf *why)
 	return false;
 }
 
-static bool read_entry(struct dropins *d, const char *name, struct buf *why)
+static bool read_dropin(struct dropins *d, const char *name, struct buf *why)
 {
 	struct buf *path = &d->paths[d->count];
 	struct stat st;
@@ -54,20 +57,23 @@ static bool read_entry(struct dropins *d, const char *name, struct buf *why)
 		return true;
 	}
 	if (d->count == DROPINS_MAX)
-		return fail(why, d->folder.data, "has more than 100 files");
+		return fail_with_reason(why, d->folder.data,
+					"has more than 100 files");
 	d->count++;
 	buf_fmt(path, "%s/%s", d->folder.data, name);
 	if (buf_text(path) == NULL)
-		return fail(why, name, strerror(ENOMEM));
-	if (!is_admitted(d, path->data, why))
+		return fail_with_reason(why, name, strerror(ENOMEM));
+	if (!is_path_trusted(d, path->data, why))
 		return false;
 	if (stat(path->data, &st) == 0 && !S_ISREG(st.st_mode))
-		return fail(why, path->data, "is not a regular file");
+		return fail_with_reason(why, path->data,
+					"is not a regular file");
 	e = files_read_path(path->data, CONFIG_FILE_MAX,
 			    &d->texts[d->count - 1]);
-	return e == ERR_OK || fail(why, path->data,
-				   e == ERR_TOO_LONG ? "is larger than 1 MiB"
-						     : strerror(errno));
+	return e == ERR_OK ||
+	       fail_with_reason(why, path->data,
+				e == ERR_TOO_LONG ? "is larger than 1 MiB"
+						  : strerror(errno));
 }
 
 bool dropins_read(struct dropins *d, const char *file, struct buf *why)
@@ -79,16 +85,17 @@ bool dropins_read(struct dropins *d, const char *file, struct buf *why)
 
 	buf_fmt(&d->folder, "%s.d", file);
 	if (buf_text(&d->folder) == NULL)
-		return fail(why, file, strerror(ENOMEM));
+		return fail_with_reason(why, file, strerror(ENOMEM));
 	if (lstat(d->folder.data, &st) != 0 &&
 	    (errno == ENOENT || errno == ENAMETOOLONG))
 		return true;
-	if (!is_admitted(d, d->folder.data, why))
+	if (!is_path_trusted(d, d->folder.data, why))
 		return false;
-	n = scandir(d->folder.data, &names, is_candidate, by_bytes);
-	ok = n >= 0 || fail(why, d->folder.data, strerror(errno));
+	n = scandir(d->folder.data, &names, is_dropin_candidate,
+		    compare_entry_names);
+	ok = n >= 0 || fail_with_reason(why, d->folder.data, strerror(errno));
 	for (int i = 0; i < n; i++) {
-		ok = ok && read_entry(d, names[i]->d_name, why);
+		ok = ok && read_dropin(d, names[i]->d_name, why);
 		free(names[i]);
 	}
 	free((void *)names);
@@ -118,7 +125,7 @@ struct file_line dropins_find(const struct dropins *d, const char *file,
 	}
 }
 
-static uint64_t stamp_of(const char *file, const char *name)
+static uint64_t file_fingerprint(const char *file, const char *name)
 {
 	char path[PATH_MAX];
 	struct stat st;
@@ -130,16 +137,18 @@ static uint64_t stamp_of(const char *file, const char *name)
 	       (uint64_t)st.st_ctim.tv_nsec + ((uint64_t)st.st_ino << 32);
 }
 
-/* Opens no file, because root calls it before it has checked their owners. */
+/* Uses stat and opens no drop-in file, because root calls this before it has
+ * checked who owns them. */
 int64_t dropins_stamp(const char *file)
 {
-	uint64_t stamp = stamp_of(file, "");
+	uint64_t stamp = file_fingerprint(file, "");
 	char folder[PATH_MAX];
 	struct dirent **names = NULL;
 
 	(void)snprintf(folder, sizeof folder, "%s.d", file);
-	for (int n = scandir(folder, &names, is_candidate, NULL); n-- > 0;) {
-		stamp += stamp_of(file, names[n]->d_name);
+	for (int n = scandir(folder, &names, is_dropin_candidate, NULL);
+	     n-- > 0;) {
+		stamp += file_fingerprint(file, names[n]->d_name);
 		free(names[n]);
 	}
 	free((void *)names);

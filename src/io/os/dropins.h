@@ -8,28 +8,33 @@
 #define DROPINS_MAX 100
 
 struct dropins {
-	/* If set, it must accept the folder and each file before they are read.
-	 */
+	/* An optional check of the directory and of each file before it is
+	 * read. If it returns false, reading fails. */
 	bool (*is_trusted)(const char *path);
 	struct buf folder, paths[DROPINS_MAX], texts[DROPINS_MAX];
 	size_t count;
 };
 
 struct file_line {
-	size_t file; /* 0: the main one; then the drop-ins */
+	size_t file; /* 0 for the main file, i + 1 for drop-in i */
 	const char *path;
-	unsigned line; /* 0: none */
+	unsigned line; /* counted from 1; 0 if no line was found */
 };
 
-/* Reads the files into a zeroed d; a missing folder has none. `why` gets a line
- * for each stray file, or the error. It is empty if is_trusted has refused. */
+/* Reads the drop-ins of `file` into *d, which must be zeroed. A missing
+ * directory is no error. On success, *why has a line for each file ignored for
+ * not being named *.ini. On failure it has the error, or is empty if is_trusted
+ * has refused. */
 bool dropins_read(struct dropins *d, const char *file, struct buf *why);
-/* Applies them to c, with the messages of config_read. */
+/* Applies the drop-ins to `c` in order. *why gets the errors and warnings of
+ * config_read. */
 bool dropins_apply(const struct dropins *d, struct config *c, struct buf *why);
-/* Finds the last line that sets "section.key", in them or else in the file. */
+/* Finds the last line that sets `setting` ("section.key") in the drop-ins, or
+ * else in `text`, the content of the main file. */
 struct file_line dropins_find(const struct dropins *d, const char *file,
 			      const struct buf *text, const char *setting);
-/* Returns a number that changes with the folder and with each file. */
+/* Returns a fingerprint that changes when the drop-in directory or one of its
+ * files changes. */
 int64_t dropins_stamp(const char *file);
 void dropins_free(struct dropins *d);
 

@@ -86,7 +86,7 @@ bool stream_ends_torn(const char *path)
 	return last != '\n';
 }
 
-/* --- writing ----------------------------------------------------------- */
+/* --- writing files --- */
 
 bool files_write_all(int fd, const char *bytes, size_t n)
 {
@@ -116,8 +116,9 @@ bool files_sync_folder(const char *path)
 	return ok;
 }
 
-/* Without a suffix, the file has no name if possible, so that a signal leaves
- * nothing. With one, it replaces what an earlier crash has left. */
+/* Without f->suffix, O_TMPFILE is used if possible, so that a killed process
+ * leaves no temporary file. With a suffix, the leftover of an earlier crash is
+ * replaced. */
 bool files_begin(struct atomic_file *f, mode_t mode)
 {
 	const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
@@ -145,8 +146,8 @@ bool files_begin(struct atomic_file *f, mode_t mode)
 	return f->fd >= 0;
 }
 
-/* Moves the temporary file to its path. */
-static bool put_in_place(struct atomic_file *f)
+/* Gives the temporary file its final name, f->path. */
+static bool rename_into_place(struct atomic_file *f)
 {
 	int at = f->folder;
 	struct stat st;
@@ -159,7 +160,8 @@ static bool put_in_place(struct atomic_file *f)
 		return false;
 	if (f->exclusive && linkat(at, f->temporary, at, f->path, 0) == 0)
 		return unlinkat(at, f->temporary, 0) == 0;
-	/* FAT has no hard links, so there the check is not atomic. */
+	/* If linkat has failed, as on FAT, which has no hard links, check for
+	 * an existing file non-atomically. */
 	if (f->exclusive && fstatat(at, f->path, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		errno = EEXIST;
 	return (!f->exclusive || errno == ENOENT) &&
@@ -169,7 +171,7 @@ static bool put_in_place(struct atomic_file *f)
 bool files_finish(struct atomic_file *f, bool complete)
 {
 	bool ok = complete && (f->unsynced || files_sync(f->fd)) &&
-		  put_in_place(f);
+		  rename_into_place(f);
 	int error = errno;
 
 	if (!ok && f->fd >= 0)
@@ -196,7 +198,7 @@ bool files_write(struct atomic_file *f, const struct buf *text,
 	return files_finish(f, ok);
 }
 
-/* --- directories ------------------------------------------------------- */
+/* --- creating and checking directories --- */
 
 int directory_make_parents(const char *path)
 {
@@ -205,7 +207,9 @@ int directory_make_parents(const char *path)
 
 	for (char *p = copy; p != NULL && *p != '\0'; p++) {
 		if (p == copy || *p != '/' || p[strspn(p, "/")] == '\0')
-			continue; /* at its end it is not a parent's */
+			/* Only a slash between two names ends the path of a
+			 * parent. */
+			continue;
 		*p = '\0';
 		if (mkdir(copy, 0777) == 0 || errno == EEXIST)
 			error = 0;
@@ -217,7 +221,7 @@ int directory_make_parents(const char *path)
 	return error;
 }
 
-static int make(const char *path)
+static int make_private_directory(const char *path)
 {
 	int error = directory_make_parents(path);
 
@@ -227,9 +231,9 @@ static int make(const char *path)
 	return error == 0 ? 0 : -1;
 }
 
-/* Returns why the directory will not do, or NULL. If it could not be opened,
- * fd is -1; the cause may be that it belongs to another user. */
-static const char *fault(int fd, const char *path)
+/* Returns why the directory is unusable as a private one, or NULL if it is
+ * fine. If it could not be opened, `fd` is -1 and errno has the cause. */
+static const char *private_directory_error(int fd, const char *path)
 {
 	char real[PATH_MAX];
 	int error = errno;
@@ -252,9 +256,9 @@ enum err directory_open(const char *path, int *fd, struct buf *why)
 	int dir = -1;
 	const char *wrong;
 
-	if (make(path) == 0)
+	if (make_private_directory(path) == 0)
 		dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	wrong = fault(dir, path);
+	wrong = private_directory_error(dir, path);
 	if (wrong == NULL) {
 		*fd = dir;
 		return ERR_OK;
@@ -269,7 +273,8 @@ bool directory_would_do(const char *path)
 	bool would = false;
 	int error = ENOMEM;
 
-	/* The nearest one that is there decides. */
+	/* Walk up to the nearest directory that exists, and test its
+	 * permissions. */
 	while (at != NULL) {
 		would = access(at, W_OK | X_OK) == 0;
 		error = errno;
@@ -289,14 +294,14 @@ enum err directory_check(const char *path, struct buf *why)
 
 	if (dir < 0 && errno == ENOENT && directory_would_do(path))
 		return ERR_OK;
-	wrong = fault(dir, path);
+	wrong = private_directory_error(dir, path);
 	if (wrong == NULL && !directory_would_do(path))
-		wrong = strerror(errno); /* a disk that is read-only */
+		wrong = strerror(errno); /* e.g. a read-only file system */
 	files_close(dir);
 	return wrong == NULL ? ERR_OK : files_explain(why, path, wrong);
 }
 
-static bool is_exclusive(uid_t uid, const char *directory)
+static bool is_path_controlled_by(uid_t uid, const char *directory)
 {
 	char path[PATH_MAX], *at = strcpy(path, directory);
 	bool step_is_roots = false;
@@ -312,7 +317,8 @@ static bool is_exclusive(uid_t uid, const char *directory)
 		if (strcmp(at, "/") == 0 || strcmp(at, "//") == 0 ||
 		    strcmp(at, ".") == 0)
 			return true;
-		/* After a trailing slash, lstat has followed a link. */
+		/* With a trailing slash, lstat has followed a symbolic link, so
+		 * the owner of the entry itself is unknown. */
 		step_is_roots = st.st_uid == 0 && at[strlen(at) - 1] != '/';
 	}
 }
@@ -321,8 +327,9 @@ bool directory_is_exclusive(const char *path, uid_t uid)
 {
 	char real[PATH_MAX];
 
-	return realpath(path, real) != NULL && is_exclusive(uid, real) &&
-	       is_exclusive(uid, path);
+	return realpath(path, real) != NULL &&
+	       is_path_controlled_by(uid, real) &&
+	       is_path_controlled_by(uid, path);
 }
 
 enum err files_read_path(const char *path, size_t max, struct buf *out)

@@ -1,4 +1,5 @@
-/* Files, directories and streams. Any thread. */
+/* Helpers that read files, replace them atomically, and check directories.
+ * Callable from any thread. */
 #ifndef IO_FILES_H
 #define IO_FILES_H
 
@@ -7,74 +8,89 @@
 #include <limits.h>
 #include <sys/types.h>
 
-/* All that is left of fd, behind what is in out. ERR_TOO_LONG: more than max
- * bytes, of which some are there; ERR_NOMEM; ERR_SYSTEM with errno. */
+/* Reads `fd` to its end, and appends the bytes to *out. Returns ERR_TOO_LONG if
+ * there are more than `max` (some have then been appended), ERR_NOMEM, or
+ * ERR_SYSTEM with errno. */
 enum err MUST_CHECK files_read_all(int fd, size_t max, struct buf *out);
-/* The same for a path, where - is stdin. */
+/* Opens `path`, and reads it with files_read_all. The path "-" means stdin. */
 enum err MUST_CHECK files_read_path(const char *path, size_t max,
 				    struct buf *out);
-void files_close(int fd); /* -1 is fine; keeps errno */
+void files_close(int fd); /* ignores -1, and preserves errno */
 /* Returns when the file was created, in ms since 1970, or 0 if that is unknown.
  */
 uint64_t files_created_ms(const char *path);
-/* "PATH: what is wrong". Returns ERR_SYSTEM. */
+/* Appends "PATH: WHAT" to *why, and returns ERR_SYSTEM. */
 enum err files_explain(struct buf *why, const char *path, const char *what);
-/* A pipe or terminal opened anew, which never blocks, without doing that to
- * whoever shares it; access: O_RDONLY or O_WRONLY. -1: fd is something else, or
- * cannot be opened, or was not open for that: then it stays so (a stdout that
- * was closed would else take everything, and all would be lost in silence; see
- * signals_begin). */
+/* Reopens a pipe or terminal as non-blocking, without affecting other processes
+ * that share `fd`. `access` is O_RDONLY or O_WRONLY. Returns -1 if `fd` is
+ * another kind of file, cannot be reopened, or was not open for that access.
+ * Without the last check, the placeholder for a closed stdout (see
+ * signals_begin) would become writable, and silently swallow all output. */
 int stream_twin(int fd, int access);
-/* A file that a crash or a full disk ended within a line: the next one would
- * become a part of that. Not for a FIFO, which may block. */
+/* Returns whether a file ends in the middle of a line, as after a crash or a
+ * full disk, so that an appended line would merge with it. Do not call this on
+ * a FIFO, which may block. */
 bool stream_ends_torn(const char *path);
 
-/* A file that a crash or a power loss leaves whole, either old or new. */
+/* A file that is written under a temporary name and then renamed, so that a
+ * crash or power loss leaves either the old or the new version. */
 struct atomic_file {
-	int folder; /* the directory of a plain name, or AT_FDCWD */
-	const char *path, *suffix; /* without a suffix, `temporary` is random */
-	bool exclusive, unsynced;  /* replace nothing; do not await the disk */
-	int fd;                    /* files_begin sets it, and the rest */
+	/* An open directory if `path` is a plain name in it, or else
+	 * AT_FDCWD. */
+	int folder;
+	/* The temporary name is `path` plus `suffix`, or random if `suffix` is
+	 * NULL. */
+	const char *path, *suffix;
+	/* `exclusive` fails if the file already exists; `unsynced` skips
+	 * fsync. */
+	bool exclusive, unsynced;
+	/* The open temporary file. files_begin sets this and the following
+	 * fields. */
+	int fd;
 	bool unnamed;
-	const char *step; /* that failed: "write", "replace" or "sync" */
+	/* After an error, the step that failed: "write", "replace" or
+	 * "sync". */
+	const char *step;
 	char temporary[PATH_MAX + 32];
 };
 
 struct rights {
-	uid_t user; /* -1, also for the group: as for any new file */
+	/* As for fchown, a user or group of -1 is left unchanged. */
+	uid_t user;
 	gid_t group;
 	mode_t mode;
 };
 #define OWN_RIGHTS(mode) (&(struct rights){ (uid_t)-1, (gid_t)-1, mode })
 
-/* Writes it, with the mode 0600 for NULL. All of these set errno. */
+/* Writes `text` to the file atomically. If `r` is NULL, the mode is 0600. This
+ * and the following functions return false and set errno on error. */
 bool files_write(struct atomic_file *f, const struct buf *text,
 		 const struct rights *r);
-/* Do the same around writes to f->fd. An incomplete file is discarded. */
+/* To write a file atomically in pieces, call files_begin, write to f->fd, and
+ * call files_finish. That discards the file unless `complete` is set. */
 bool files_begin(struct atomic_file *f, mode_t mode);
 bool files_finish(struct atomic_file *f, bool complete);
 bool files_write_all(int fd, const char *bytes, size_t n);
-/* Sync a file, or the folder of a path, if that is supported and permitted. */
+/* These fsync a file, or the directory that contains `path`. They also succeed
+ * if fsync is unsupported, or if the directory is not readable. */
 bool files_sync(int fd);
 bool files_sync_folder(const char *path);
 
-/* A directory that is a daemon's own: nobody else can put anything into it.
- * Opens it, made when it is not there (0700, its parents as by mkdir -p). On
- * anything but ERR_OK *why says in a sentence what is wrong: it belongs to
- * somebody else, others may write to it, or what the kernel said. The caller
- * closes *fd. */
+/* Opens a private directory, and creates it if necessary (mode 0700; its
+ * parents as by mkdir -p). Fails if another user owns it or can write to it, or
+ * on a system error, and explains that in *why. The caller closes *fd. */
 enum err MUST_CHECK directory_open(const char *path, int *fd, struct buf *why);
-/* What that would say, without making it. */
+/* Predicts the result of directory_open, without creating anything. */
 enum err MUST_CHECK directory_check(const char *path, struct buf *why);
-/* May we write there, or, if it is not there, make it? Else errno says why. */
+/* Returns whether this process can write to the directory, or create it if it
+ * is missing. Sets errno if not. */
 bool directory_would_do(const char *path);
 /* Returns whether only root and `uid` can change the directory or a component
  * of its path. In a sticky directory such as /tmp, root must own the entry. */
 bool directory_is_exclusive(const char *path, uid_t uid);
 
-/* Makes the directories on the way to path, as mkdir -p does, with the usual
- * mode. Returns 0, or why that failed: open would only say that one is missing.
- */
+/* Creates the parent directories of `path`, as mkdir -p does. Returns 0 or the
+ * errno of mkdir, which says more than the ENOENT of a later open. */
 int directory_make_parents(const char *path);
 
 #endif

@@ -6,7 +6,9 @@
 
 #include <stdbool.h>
 
-void guest_begin(void); /* for the rest of the process's life */
+/* Records, for the rest of the process's life, that this code runs as a library
+ * in another program. */
+void guest_begin(void);
 bool is_guest(void);
 
 #endif

@@ -12,7 +12,7 @@ mode_t modes_without_fs_group(const struct stat *st)
 	mode_t added = S_ISDIR(mode) ? S_ISGID | 0770 : 0660;
 
 	if (S_ISREG(mode) && st->st_uid == 0 && (mode & S_IWGRP) == 0)
-		added = 0440; /* a secret */
+		added = 0440; /* the bits added to a Kubernetes Secret */
 	return (mode & added) == added ? mode & ~(added & ~0700u) : mode;
 }
 
@@ -31,7 +31,7 @@ mode_t modes_judged(const struct stat *st)
 }
 
 /* Returns whether others rely on the directory, so that chown would do harm. */
-static bool is_public(const struct stat *st, const char *path)
+static bool is_shared_directory(const struct stat *st, const char *path)
 {
 	static const char *const system[] = {
 		"/",        "/dev",     "/etc",       "/home",
@@ -51,14 +51,15 @@ const char *modes_directory_fault(const struct stat *st, mode_t mode,
 				  const char *path, uid_t user, gid_t group)
 {
 	if (st->st_uid != user)
-		return is_public(st, path)
+		return is_shared_directory(st, path)
 			       ? "belongs to another user; specify a new "
 				 "directory, which will be created"
 			       : "belongs to another user; run this program as "
 				 "that user, or chown -R it to this one";
 	if ((mode & 022) == 0)
 		return NULL;
-	/* A directory that is shared on purpose must stay so. */
+	/* Do not advise chmod for a directory that seems to be shared on
+	 * purpose. */
 	return (st->st_mode & (S_ISVTX | S_ISGID)) != 0 || st->st_gid != group
 		       ? "is shared and writable by other users; specify a new "
 			 "subdirectory, which will be created with mode 700"

@@ -1,4 +1,5 @@
-/* Judges the owners and modes of private files and directories. Any thread. */
+/* Checks the owners and permissions of files and directories that must be
+ * private. Thread-safe. */
 #ifndef IO_MODES_H
 #define IO_MODES_H
 
@@ -8,8 +9,9 @@
 /* Returns the mode without the bits that Kubernetes adds for a pod's fsGroup at
  * each mount. If only some of them are set, it returns the mode as is. Pure. */
 mode_t modes_without_fs_group(const struct stat *st);
-/* Returns the mode that checks should judge: the above in a pod that has the
- * file's group, and otherwise the file's own. */
+/* Returns the mode to use in permission checks. That is st->st_mode, but
+ * without the fsGroup bits if this process runs in a Kubernetes pod and is in
+ * the file's group. */
 mode_t modes_judged(const struct stat *st);
 /* Returns why the directory is not private to the user, with advice; or NULL.
  * `mode` is from modes_judged, and `path` is canonical or empty. Pure. */

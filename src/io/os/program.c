@@ -13,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HEAD_BYTES 256 /* of a file; the kernel reads as many */
+/* The kernel reads this much of a script to find its #! line. */
+#define HEAD_BYTES 256
 #define BLANKS " \t"
 
 static const char missing[] = "does not exist";
@@ -27,7 +28,7 @@ struct launcher launcher_self(void)
 }
 
 /* Returns the reason why the file cannot be executed, or NULL. */
-static const char *file_fault(const char *file, bool same_user)
+static const char *why_not_executable(const char *file, bool same_user)
 {
 	struct stat st;
 
@@ -48,11 +49,12 @@ static const char *file_fault(const char *file, bool same_user)
 	return NULL;
 }
 
-/* Looks for an executable file; with `search`, a name without a slash is looked
- * up in PATH. Returns the reason for a failure, or NULL and the file, which is
- * empty if its location is unknown. */
-static const char *find(const char *name, bool search, const struct launcher *l,
-			char file[PATH_MAX])
+/* Looks for an executable; with `search`, a name without a slash is looked up
+ * in PATH. Returns the reason for a failure, or NULL on success. `file` then
+ * has the path, or is empty if the directories to search are unknown. */
+static const char *find_executable(const char *name, bool search,
+				   const struct launcher *l,
+				   char file[PATH_MAX])
 {
 	bool in_path = search && strchr(name, '/') == NULL;
 	const char *dir = in_path        ? l->path
@@ -69,7 +71,7 @@ static const char *find(const char *name, bool search, const struct launcher *l,
 			       n > 0 ? "/" : "", name);
 		reason = in_path && access(file, F_OK) != 0
 				 ? missing
-				 : file_fault(file, l->same_user);
+				 : why_not_executable(file, l->same_user);
 		if (reason == NULL)
 			break;
 		if (reason != missing)
@@ -81,8 +83,9 @@ static const char *find(const char *name, bool search, const struct launcher *l,
 	return NULL;
 }
 
-/* Checks the text after "#!", and points *name to the interpreter in it. */
-static const char *interpreter_fault(char *line, const struct launcher *l,
+/* Checks the text after "#!", and points *name to the interpreter in it.
+ * Returns why that cannot run, or NULL. */
+static const char *check_interpreter(char *line, const struct launcher *l,
 				     const char **name)
 {
 	char file[PATH_MAX], *rest = NULL;
@@ -92,20 +95,20 @@ static const char *interpreter_fault(char *line, const struct launcher *l,
 	*name = strtok_r(line, BLANKS, &rest);
 	if (*name == NULL)
 		return "has no interpreter in its #! line";
-	fault = find(*name, false, l, file);
+	fault = find_executable(*name, false, l, file);
 	argument = strtok_r(NULL, BLANKS, &rest);
 	if (fault != NULL || strcmp(path_name(*name), "env") != 0 ||
 	    argument == NULL || *argument == '-' ||
 	    strchr(argument, '=') != NULL)
 		return fault;
 	*name = argument;
-	return find(argument, true, l, file);
+	return find_executable(argument, true, l, file);
 }
 
-/* Reads the beginning of a file as a string. Returns false for a binary file,
- * for one that this user cannot read, and with *fault for a wrong encoding. */
-static bool read_script(const char *file, char head[HEAD_BYTES + 1],
-			const char **fault)
+/* Reads the beginning of a file as a string. Returns false if the file is
+ * binary, unreadable, or wrongly encoded; the last case sets *fault. */
+static bool read_script_head(const char *file, char head[HEAD_BYTES + 1],
+			     const char **fault)
 {
 	int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	ssize_t n;
@@ -125,11 +128,12 @@ bool program_can_start(const char *name, const struct launcher *l,
 		       struct buf *why)
 {
 	char file[PATH_MAX], head[HEAD_BYTES + 1] = "";
-	const char *fault = find(name, true, l, file), *interpreter = NULL;
+	const char *fault = find_executable(name, true, l, file),
+		   *interpreter = NULL;
 
-	if (fault == NULL && read_script(file, head, &fault))
+	if (fault == NULL && read_script_head(file, head, &fault))
 		fault = strncmp(head, "#!", 2) == 0
-				? interpreter_fault(head + 2, l, &interpreter)
+				? check_interpreter(head + 2, l, &interpreter)
 				: "does not begin with a #! line";
 	if (fault == NULL)
 		return true;

@@ -4,19 +4,23 @@
 
 #include "base/buf.h"
 
-/* The known facts about the process that is to start the program. The lists are
- * separated by colons. NULL means unknown: any name that needs it passes. */
+/* Describes the process that is to start the program. The lists are separated
+ * by colons. A NULL list is unknown, and a program that would be searched in it
+ * is assumed to exist. */
 struct launcher {
-	const char *path;        /* directories for a name without a slash */
-	const char *directories; /* its possible working directories */
-	bool same_user;          /* its permissions are those of this process */
+	/* The PATH that is searched for a name without a slash. */
+	const char *path;
+	/* The working directories that the launching process may have. */
+	const char *directories;
+	/* The launching process has the same permissions as this one. */
+	bool same_user;
 };
 
-/* Describes this process. */
+/* Returns a launcher with this process's PATH, working directory and user. */
 struct launcher launcher_self(void);
 
-/* Returns false, and appends the name and the reason as visible text, only if
- * the program certainly cannot start. */
+/* Returns false only if the program certainly cannot start, and then appends
+ * its escaped name and the reason to *why. */
 bool program_can_start(const char *name, const struct launcher *l,
 		       struct buf *why);
 

@@ -12,7 +12,7 @@
 
 /* Waits for input, and returns whether the socket's timeout has passed. Unlike
  * recv, poll keeps its deadline when a stopped process continues. */
-static bool times_out(int fd)
+static bool input_wait_times_out(int fd)
 {
 	struct pollfd input = { fd, POLLIN, 0 };
 	struct timeval t = { 0 };
@@ -32,7 +32,7 @@ ssize_t receive_uninterrupted(int fd, void *bytes, size_t size, int flags)
 	ssize_t n;
 
 	while ((n = recv(fd, bytes, size, flags)) < 0 && errno == EINTR)
-		if ((flags & MSG_DONTWAIT) == 0 && times_out(fd))
+		if ((flags & MSG_DONTWAIT) == 0 && input_wait_times_out(fd))
 			flags |= MSG_DONTWAIT;
 	return n;
 }

@@ -79,7 +79,8 @@ void tree_list_free(struct buf *names)
 	errno = error;
 }
 
-/* Returns 0, or the errno of an entry that remains. */
+/* Empties a directory. Returns 0, or the errno of an entry that could not be
+ * removed. */
 static int erase_entries(int folder)
 {
 	struct buf names = { 0 };

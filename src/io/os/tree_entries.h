@@ -9,17 +9,17 @@
 
 #define TREE_READ (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
 
-/* Opens a folder, but no link to one. */
+/* Opens a subdirectory of `folder`. Fails if `name` is a symbolic link. */
 int tree_open(int folder, const char *name);
 bool tree_same_mount(int a, int b);
-/* Appends a pointer to each name in the folder, and sorts them by bytes.
- * tree_list_free is due in any case, and keeps errno. */
+/* Fills *names with a char pointer for each entry of the directory, sorted by
+ * strcmp. Call tree_list_free even after a failure; it preserves errno. */
 bool tree_list(int folder, struct buf *names);
 void tree_list_free(struct buf *names);
-/* Returns a name of that list, or NULL after the last. */
+/* Returns name `i` of a list from tree_list, or NULL past its end. */
 const char *tree_name_at(const struct buf *names, size_t i);
-/* Removes an entry, if it exists, with all below it. Enters no mount point.
- * After a failure, it still removes all that it can. */
+/* Removes an entry recursively, like rm -rf, but enters no mount point. After a
+ * failure, it still removes all that it can. */
 bool tree_erase(int folder, const char *name);
 
 #endif

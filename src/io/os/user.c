@@ -20,8 +20,9 @@ static bool user_name_is_plain(const char *name, size_t n)
 	return n > 0 && n <= USER_NAME_MAX;
 }
 
-/* Appends the person behind sudo. Returns false if the name is unusable. */
-static bool add_sudo(char out[USER_NAME_MAX + 1], const char *name)
+/* Appends ",sudo=NAME" for the user who ran sudo. Returns false if the name is
+ * missing, unsafe or too long. */
+static bool append_sudo_user(char out[USER_NAME_MAX + 1], const char *name)
 {
 	size_t n = strlen(out);
 
@@ -42,8 +43,8 @@ void user_name_look_up(char out[USER_NAME_MAX + 1])
 		snprintf(out, USER_NAME_MAX + 1, "%s", found->pw_name);
 	else
 		snprintf(out, USER_NAME_MAX + 1, "%lu", (unsigned long)uid);
-	if (uid == 0 && !add_sudo(out, secure_getenv("SUDO_USER")))
-		(void)add_sudo(out, secure_getenv("SUDO_UID"));
+	if (uid == 0 && !append_sudo_user(out, secure_getenv("SUDO_USER")))
+		(void)append_sudo_user(out, secure_getenv("SUDO_UID"));
 }
 
 bool user_is_owner(int fd)

@@ -1,4 +1,10 @@
-/* Connections to members: direct, through the LAN or through a seed (R28). */
+/* Connects to a member by whichever route works (R28).
+ *
+ * An ordinary address is dialed directly. If that fails or is slow, a second
+ * thread tries to connect through a seed. A relayed address is tried in the LAN
+ * first, and then through a seed. An address may lead to another machine in
+ * this LAN, so a request checks which member has answered. Without a network
+ * key, there is only the direct route. */
 #ifndef IO_DIAL_H
 #define IO_DIAL_H
 
@@ -10,23 +16,36 @@ struct dialing {
 	const struct greeting *greeting;
 	const struct addr *to;
 	struct waker *waker;
-	int64_t within_ms; /* for each route that is tried */
-	struct addr from;  /* as for talk_open_from */
-	bool any_key;      /* not only the primary one, as during a rotation */
-	bool any_member;   /* as a last resort, accept another member there */
-	bool unlisted;     /* no seed would dial this address */
-	bool lasting;      /* a direct route is worth a second attempt */
-	const struct signer *signer; /* NULL, or it proves `self` first */
+	int64_t within_ms; /* the timeout for each route that is tried */
+	struct addr from;  /* the source address; see talk_open_from */
+	/* Try every network key, not only the primary one, as is needed during
+	 * a key rotation. */
+	bool any_key;
+	/* As a last resort, accept a member that answers at `to` but reports
+	 * another address. */
+	bool any_member;
+	/* No seed would dial this address, so do not try through one, unless
+	 * the address is relayed. */
+	bool unlisted;
+	/* The connection will be long-lived, so retry the direct route even if
+	 * a seed has connected first. */
+	bool lasting;
+	/* If set, it is used to prove the identity `self` before the request is
+	 * sent. */
+	const struct signer *signer;
 	struct identity self;
-	/* A Liveliness or a Look, whose reply shows who has answered; NULL for
-	 * a plain Liveliness. Without `reply` it is sent only for that check,
-	 * and a plain Liveliness follows it, which every release answers. */
+	/* The first frame to send: a Liveliness or a Look, whose reply shows
+	 * who has answered. NULL means a plain Liveliness. If `reply` is NULL,
+	 * the frame is sent only when that check is needed, and is followed by
+	 * a plain Liveliness, which every release answers. */
 	const struct message *request;
 	struct message *reply;
 
-	enum dial_route route; /* result */
-	int64_t rtt_ms;        /* result: of the request */
-	struct addr tried;     /* private: the remembered LAN address */
+	enum dial_route route; /* output: the route that was used */
+	int64_t rtt_ms;        /* output: the request's round-trip time */
+	/* Private to dial.c: the cached LAN address that has already been
+	 * tried. */
+	struct addr tried;
 };
 
 /* Connects, runs the handshake and sends the request. The errors are those of

@@ -6,17 +6,26 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define NEAR_MS 10      /* the fixed limits allow for shorter round trips */
-#define LONGEST_MS 2000 /* more is a queue, not a distance */
+/* Shorter round trips are ignored, because the fixed timeouts already allow for
+ * them. */
+#define NEAR_MS 10
+/* Round trips are capped at this, because longer ones come from queuing, not
+ * from distance. */
+#define LONGEST_MS 2000
 #define LOST_SYN_MS 1000
-#define REPLIES 4 /* that count for each seed; a request has two */
+/* How many recent reply delays are kept for each seed. One request yields
+ * two. */
+#define REPLIES 4
 
-/* One entry for each seed, because a daemon may talk only to a near one for
- * hours. Entries are taken in order, and never freed. */
+/* The round-trip times of each seed. They are kept apart because a daemon may
+ * talk only to a near seed for hours. Entries are claimed in order, and never
+ * freed. */
 static struct entry {
 	_Atomic uint64_t key;
 	_Atomic int64_t rtt_ms;
-	_Atomic int replies[REPLIES]; /* milliseconds plus 1; 0: none */
+	/* Recent reply delays in milliseconds, plus 1 so that 0 marks an empty
+	 * slot. */
+	_Atomic int replies[REPLIES];
 	_Atomic unsigned next;
 } seeds[CONFIG_SEEDS_MAX];
 static _Atomic int64_t reported_ms;
@@ -26,7 +35,7 @@ void distance_note(int64_t rtt_ms)
 	reported_ms = rtt_ms;
 }
 
-static struct entry *entry_of(const struct config_seed *seed)
+static struct entry *find_or_add_seed_entry(const struct config_seed *seed)
 {
 	static struct entry ignored;
 	uint64_t key;
@@ -44,19 +53,19 @@ static struct entry *entry_of(const struct config_seed *seed)
 
 void distance_note_seed(const struct config_seed *seed, int64_t rtt_ms)
 {
-	entry_of(seed)->rtt_ms = rtt_ms;
+	find_or_add_seed_entry(seed)->rtt_ms = rtt_ms;
 }
 
 void distance_note_reply(const struct config_seed *seed, int64_t unseen_ms)
 {
-	struct entry *e = entry_of(seed);
+	struct entry *e = find_or_add_seed_entry(seed);
 
 	e->replies[e->next++ % REPLIES] = (int)MIN(unseen_ms, LONGEST_MS) + 1;
 }
 
 void distance_forget_replies(const struct config_seed *seed)
 {
-	struct entry *e = entry_of(seed);
+	struct entry *e = find_or_add_seed_entry(seed);
 
 	for (size_t i = 0; i < REPLIES; i++)
 		e->replies[i] = 0;

@@ -4,7 +4,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-/* From the ABI of OpenSSL 3, so that the build needs no headers. */
+/* These values are copied from OpenSSL 3's ABI, so that the build does not need
+ * its headers. */
 #define SONAME "libcrypto.so.3"
 #define INIT_NO_LOAD_CONFIG 0x80
 #define INIT_NO_ATEXIT 0x80000
@@ -25,12 +26,12 @@ static struct {
 				const uint8_t *in, int n);
 	int (*EVP_CipherFinal_ex)(void *c, uint8_t *out, int *out_n);
 } ssl;
-static void *cipher; /* NULL: not available */
+static void *cipher; /* OpenSSL's AES-256-GCM, or NULL if not loaded */
 
 #define RESOLVE(name) \
 	((ssl.name = (__typeof__(ssl.name))dlsym(library, #name)) != NULL)
 
-static void load(void)
+static void load_libcrypto(void)
 {
 	void *library = dlopen(SONAME, RTLD_NOW);
 
@@ -43,7 +44,7 @@ static void load(void)
 		cipher = ssl.EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
 }
 
-static bool is_worthwhile(size_t n)
+static bool should_use_openssl(size_t n)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	static atomic_size_t seen;
@@ -54,12 +55,12 @@ static bool is_worthwhile(size_t n)
 		seen += n;
 		return false;
 	}
-	return pthread_once(&once, load) == 0 && cipher != NULL;
+	return pthread_once(&once, load_libcrypto) == 0 && cipher != NULL;
 }
 
-/* Does all that may fail for lack of memory, and changes no byte of the record.
- */
-static bool begin(void *c, const struct aes_record *r)
+/* Does every step that can fail for lack of memory. It leaves the record
+ * unchanged, so that libsodium can still take over. */
+static bool init_cipher_context(void *c, const struct aes_record *r)
 {
 	int made;
 
@@ -70,7 +71,7 @@ static bool begin(void *c, const struct aes_record *r)
 	       ssl.EVP_CipherUpdate(c, NULL, &made, r->ad, (int)r->ad_n) == 1;
 }
 
-static bool finish(void *c, const struct aes_record *r)
+static bool encrypt_or_decrypt(void *c, const struct aes_record *r)
 {
 	uint8_t *tag = r->bytes + r->n;
 	int made;
@@ -84,13 +85,13 @@ static bool finish(void *c, const struct aes_record *r)
 
 enum aes_result fast_aes_run(const struct aes_record *r)
 {
-	void *c = is_worthwhile(r->n) ? ssl.EVP_CIPHER_CTX_new() : NULL;
+	void *c = should_use_openssl(r->n) ? ssl.EVP_CIPHER_CTX_new() : NULL;
 	enum aes_result result = AES_DECLINED;
 
 	if (c == NULL)
 		return result;
-	if (begin(c, r))
-		result = finish(c, r) ? AES_DONE : AES_FAILED;
+	if (init_cipher_context(c, r))
+		result = encrypt_or_decrypt(c, r) ? AES_DONE : AES_FAILED;
 	ssl.EVP_CIPHER_CTX_free(c);
 	return result;
 }

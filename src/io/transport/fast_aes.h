@@ -7,11 +7,13 @@
 
 #include "base/crypto.h"
 
-#define FAST_AES_MIN_BYTES 4096 /* a smaller record would take longer */
+/* For smaller records, OpenSSL would be slower than libsodium. */
+#define FAST_AES_MIN_BYTES 4096
 #define FAST_AES_AFTER_BYTES (16 << 20)
 
-/* For crypto_use_aes. Any thread. Not for libseedpeer: its host may use OpenSSL
- * too, and clean it up at exit while links still run. */
+/* The callback for crypto_use_aes; thread-safe. libseedpeer must not use it,
+ * because the application may use OpenSSL too, and clean it up at exit while
+ * our links still run. */
 enum aes_result fast_aes_run(const struct aes_record *r);
 
 #endif

@@ -5,7 +5,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-/* The kernel doubles it. Several batches fit, so few are copied to `out`. */
+/* The socket's send buffer, which the kernel doubles. Several batches of
+ * messages fit, so few have to be copied to framed.out. */
 #define SOCKET_BYTES 212992
 
 void framed_open(struct framed *f, int fd)
@@ -60,7 +61,8 @@ void framed_put_back(struct framed *f, const struct frame *last)
 
 /* Writes without blocking, and returns the number of bytes written. If the
  * other side has closed, returns SIZE_MAX, so that all output is dropped. */
-static size_t write_now(struct framed *f, const struct iovec *v, size_t n)
+static size_t write_nonblocking(struct framed *f, const struct iovec *v,
+				size_t n)
 {
 	size_t sent = 0;
 
@@ -82,7 +84,7 @@ void framed_send(struct framed *f, const struct slice *v, size_t n)
 			slice_bytes(&v[i])
 		};
 	if (f->out.len == 0)
-		sent = write_now(f, parts, n);
+		sent = write_nonblocking(f, parts, n);
 	for (const struct iovec *p = parts; p < parts + n; p++) {
 		if (sent < p->iov_len)
 			buf_add(&f->out, (char *)p->iov_base + sent,
@@ -112,7 +114,7 @@ void framed_flush(struct framed *f)
 
 	if (f->out.len == 0 || f->out.failed)
 		return;
-	sent = write_now(f, &all, 1);
+	sent = write_nonblocking(f, &all, 1);
 	if (sent < f->out.len)
 		buf_drop(&f->out, sent);
 	else

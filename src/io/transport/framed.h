@@ -1,31 +1,35 @@
-/* Frames over a Unix socket, for a thread that waits in poll: no function
- * blocks. One thread at a time; the struct must not move. */
+/* Sends and receives frames over a Unix socket without blocking, for a thread
+ * that waits in poll. Only one thread may use a struct framed at a time, and it
+ * must not be moved. */
 #ifndef IO_FRAMED_H
 #define IO_FRAMED_H
 
 #include "io/transport/inbox.h"
 #include "wire/codec.h"
 
-#define FRAMED_SLICES 64 /* sent at a time */
+#define FRAMED_SLICES 64 /* the most slices for one call of framed_send */
 
 struct framed {
 	int fd;
-	struct channel channel; /* a plain one */
+	struct channel channel; /* an unencrypted channel */
 	struct inbox inbox;
 	struct opening opening;
-	struct buf out; /* not written yet; `failed`: a frame was lost */
-	bool deaf;      /* the other side has closed; output is dropped */
+	/* Bytes that the socket has not accepted yet. If out.failed is set, a
+	 * frame was lost. */
+	struct buf out;
+	bool deaf; /* the other side has closed; output is dropped */
 };
 
 /* A frame that was read. Its bytes stay valid until the next framed_fill. */
 struct frame {
 	struct frame_head head;
-	const uint8_t *bytes; /* header first */
-	struct message m;     /* to be cleared */
+	const uint8_t *bytes; /* the raw frame, beginning with its header */
+	/* The decoded frame. The caller frees it with message_clear. */
+	struct message m;
 };
 
 void framed_open(struct framed *f, int fd);
-void framed_close(struct framed *f); /* fd is -1 afterwards */
+void framed_close(struct framed *f); /* also sets f->fd to -1 */
 
 /* Reads the available bytes. Returns false if the connection has ended. */
 bool framed_fill(struct framed *f);
@@ -33,10 +37,11 @@ bool framed_fill(struct framed *f);
  * are needed; any other error is final, with a reason in *why. */
 enum err MUST_CHECK framed_next(struct framed *f, struct frame *out,
 				const char **why);
-/* Makes the last frame the next one again. */
+/* Un-reads the last frame, so that framed_next returns it again. */
 void framed_put_back(struct framed *f, const struct frame *last);
 
-/* These write without blocking, and keep the rest for framed_flush. */
+/* framed_say and framed_send write what the socket accepts at once, and buffer
+ * the rest for framed_flush. */
 void framed_say(struct framed *f, const struct message *m);
 void framed_send(struct framed *f, const struct slice *v, size_t n);
 void framed_flush(struct framed *f);

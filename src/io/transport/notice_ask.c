@@ -4,9 +4,11 @@
 #include "io/transport/seed_talk.h"
 #include "wire/notice.h"
 
-/* Appends the content. Segments count as progress even if they cannot be read
- * yet, because a slow uplink takes long to repair a loss. */
-static enum err receive(struct talk *t, size_t length, struct buf *out)
+/* Receives the notice's content into *out. TCP segments that arrive out of
+ * order count as progress, because a slow uplink takes long to retransmit a
+ * lost one. */
+static enum err receive_notice_content(struct talk *t, size_t length,
+				       struct buf *out)
 {
 	size_t at = 0, got;
 	uint32_t segments;
@@ -44,12 +46,14 @@ enum err notice_ask(const struct config_seed *seed,
 	if (reply.notice.serial > after && reply.notice.length > 0) {
 		if (announce != NULL)
 			announce(reply.notice.serial);
-		e = receive(&t, reply.notice.length, out);
+		e = receive_notice_content(&t, reply.notice.length, out);
 	} else if (reply.notice.serial < after) {
 		e = ERR_RANGE;
 	}
 	message_clear(&reply);
-	talk_strip(&t); /* the seed no longer reads, so spare the last record */
+	/* The seed no longer reads, so close without sending the channel's
+	 * final record. */
+	talk_strip(&t);
 	talk_close(&t);
 	return e;
 }

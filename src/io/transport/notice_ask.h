@@ -1,4 +1,5 @@
-/* Fetches the notice of one seed. Blocks, and needs no network key. */
+/* Fetches a seed's notice, the signed order to change the network key. This
+ * blocks, and does not need the current network key. */
 #ifndef IO_NOTICE_ASK_H
 #define IO_NOTICE_ASK_H
 
@@ -6,11 +7,11 @@
 #include "base/keyring.h"
 #include "config/config.h"
 
-/* Appends the seed's notice, unverified, if its serial is above `after`.
- * Appends nothing otherwise, or after an error. ERR_KEY: the seed closed the
- * handshake. ERR_RANGE: it has answered, and its serial is below `after`.
- * timeout_ms is time without progress, and starts after the name is resolved.
- * The content gets NOTICE_GAP_MS instead. `announce` may be NULL, and is called
+/* Appends the seed's notice to *out, unverified, if its serial number is above
+ * `after` and no error occurs. Returns ERR_KEY if the seed closed the
+ * handshake, and ERR_RANGE if its serial number is below `after`.
+ * timeout_ms limits the time without progress once the name is resolved;
+ * NOTICE_GAP_MS does so for the content. `announce` may be NULL, and is called
  * before the content is read. */
 enum err MUST_CHECK notice_ask(const struct config_seed *seed,
 			       const struct member_key *pass, uint64_t after,

@@ -1,4 +1,4 @@
-/* Asks the seeds in turn for a connection to a member (R28). */
+/* Asks the seeds in turn to relay a connection to a member (R28). */
 #ifndef IO_RELAY_SEARCH_H
 #define IO_RELAY_SEARCH_H
 

@@ -21,7 +21,8 @@ void relays_configure(struct relays *r, const struct config *c,
 	r->home = addr_relayed(id.b, 0);
 	for (r->n = 0; r->n < c->seed_count; r->n++)
 		r->v[r->n] = (struct relay_seed){ .seed = c->seeds[r->n] };
-	/* Its public address may not be reachable from its own host. */
+	/* Add this process's own seed by its local address, because the public
+	 * one may be unreachable from its own host. */
 	if (own != NULL) {
 		r->v[r->n] = (struct relay_seed){ .seed.port = own->port,
 						  .own = true };
@@ -30,7 +31,7 @@ void relays_configure(struct relays *r, const struct config *c,
 	mutex_unlock(&r->mu);
 }
 
-static enum rank rank_of(const struct relay_seed *s, int64_t now_ms)
+static enum rank seed_priority(const struct relay_seed *s, int64_t now_ms)
 {
 	if (s->own)
 		return RANK_OWN;
@@ -47,7 +48,7 @@ size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX])
 	mutex_lock(&r->mu);
 	for (enum rank rank = RANK_OWN; rank < RANKS; rank++)
 		for (size_t i = first; i < first + r->n; i++)
-			if (rank_of(&r->v[i % r->n], now_ms) == rank)
+			if (seed_priority(&r->v[i % r->n], now_ms) == rank)
 				out[n++] = r->v[i % r->n];
 	mutex_unlock(&r->mu);
 	return n;

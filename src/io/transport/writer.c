@@ -9,32 +9,35 @@
 #include <sys/eventfd.h>
 #include <utlist.h>
 
-/* Several times the number of a member's neighbors. Any further links are
- * closing, and wait for a free slot or their deadline. */
+/* The size of the pollfd array: several times the number of a member's
+ * neighbors. Any further links are closing, and wait for a free slot or their
+ * deadline. */
 #define POLLED_MAX 128
 #define SLEEP_MAX_MS 3600000
-#define RETRY_MS 10 /* after poll failed */
+#define RETRY_MS 10 /* the pause after poll has failed */
 
 struct writer {
 	pthread_t thread;
-	int wake_fd;     /* eventfd */
-	struct mutex mu; /* guards the rest, and our fields of the tasks */
+	int wake_fd; /* an eventfd that interrupts the thread's poll */
+	/* Guards the fields below, and the private fields of each task. */
+	struct mutex mu;
 	struct cond turn_over;
 	struct writer_task *tasks;
 	struct writer_task *current; /* the task that is running */
 	bool asleep, ending;
 };
 
-static void rouse_locked(struct writer *w) NEEDS(w->mu)
+static void wake_thread_locked(struct writer *w) NEEDS(w->mu)
 {
 	if (w->asleep)
 		(void)!eventfd_write(w->wake_fd, 1);
 	w->asleep = false;
 }
 
-/* Fills in fds, and returns how long to wait for them. */
-static int plan_locked(struct writer *w, struct pollfd *fds, unsigned *n)
-	NEEDS(w->mu)
+/* Fills `fds` with the sockets that the tasks wait for, and returns the poll
+ * timeout in milliseconds. */
+static int prepare_poll_locked(struct writer *w, struct pollfd *fds,
+			       unsigned *n) NEEDS(w->mu)
 {
 	int64_t now_ms = clock_ms(), due_ms = now_ms + SLEEP_MAX_MS;
 
@@ -53,10 +56,11 @@ static int plan_locked(struct writer *w, struct pollfd *fds, unsigned *n)
 	return due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
 }
 
-static void sleep_locked(struct writer *w, struct pollfd *fds) NEEDS(w->mu)
+static void wait_for_events_locked(struct writer *w, struct pollfd *fds)
+	NEEDS(w->mu)
 {
 	unsigned n;
-	int wait_ms = plan_locked(w, fds, &n);
+	int wait_ms = prepare_poll_locked(w, fds, &n);
 	eventfd_t count;
 
 	w->asleep = wait_ms > 0;
@@ -69,7 +73,7 @@ static void sleep_locked(struct writer *w, struct pollfd *fds) NEEDS(w->mu)
 	w->asleep = false;
 }
 
-static void give_turns_locked(struct writer *w, const struct pollfd *fds)
+static void run_due_tasks_locked(struct writer *w, const struct pollfd *fds)
 	NEEDS(w->mu)
 {
 	int64_t now_ms = clock_ms();
@@ -92,15 +96,15 @@ static void give_turns_locked(struct writer *w, const struct pollfd *fds)
 	}
 }
 
-static void *run(void *arg)
+static void *run_writer_thread(void *arg)
 {
 	struct pollfd fds[POLLED_MAX] = { 0 };
 	struct writer *w = arg;
 
 	mutex_lock(&w->mu);
 	while (!w->ending) {
-		sleep_locked(w, fds);
-		give_turns_locked(w, fds);
+		wait_for_events_locked(w, fds);
+		run_due_tasks_locked(w, fds);
 	}
 	mutex_unlock(&w->mu);
 	return NULL;
@@ -111,7 +115,7 @@ void writer_add(struct writer *w, struct writer_task *t)
 	mutex_lock(&w->mu);
 	LL_PREPEND(w->tasks, t);
 	t->woken = true;
-	rouse_locked(w);
+	wake_thread_locked(w);
 	mutex_unlock(&w->mu);
 }
 
@@ -119,7 +123,7 @@ void writer_wake(struct writer *w, struct writer_task *t)
 {
 	mutex_lock(&w->mu);
 	t->woken = true;
-	rouse_locked(w);
+	wake_thread_locked(w);
 	mutex_unlock(&w->mu);
 }
 
@@ -129,8 +133,10 @@ void writer_remove(struct writer *w, struct writer_task *t)
 	while (w->current == t)
 		cond_wait(&w->turn_over, &w->mu);
 	LL_DELETE(w->tasks, t);
-	if (t->polled_at > 0) /* poll would keep the socket open */
-		rouse_locked(w);
+	/* Interrupt a poll on the task's socket, which would keep it open after
+	 * close. */
+	if (t->polled_at > 0)
+		wake_thread_locked(w);
 	mutex_unlock(&w->mu);
 }
 
@@ -151,8 +157,8 @@ enum err writer_start(struct writer **out)
 	mutex_init(&w->mu);
 	cond_init(&w->turn_over);
 	w->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (w->wake_fd < 0 ||
-	    thread_start(&w->thread, run, w, "link-writer") != ERR_OK) {
+	if (w->wake_fd < 0 || thread_start(&w->thread, run_writer_thread, w,
+					   "link-writer") != ERR_OK) {
 		writer_free(w);
 		return ERR_SYSTEM;
 	}
@@ -166,7 +172,7 @@ void writer_end(struct writer *w)
 		return;
 	mutex_lock(&w->mu);
 	w->ending = true;
-	rouse_locked(w);
+	wake_thread_locked(w);
 	mutex_unlock(&w->mu);
 	thread_join(w->thread);
 	writer_free(w);

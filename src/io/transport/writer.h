@@ -1,7 +1,8 @@
-/* One thread serves all links of a member that wait for a writable socket or a
- * deadline. It calls their `turn` functions, which must not block.
+/* The writer is one thread that serves all links of a member that wait for a
+ * writable socket or a deadline. Each link registers a task, whose `turn`
+ * callback must not block.
  *
- * Any thread; writer.mu is a leaf lock. */
+ * Thread-safe; no other lock is taken under writer.mu. */
 #ifndef IO_WRITER_H
 #define IO_WRITER_H
 
@@ -9,34 +10,41 @@
 
 struct writer;
 
-/* When a task wants its next turn. */
+/* Says when the writer thread should call a task's callback again. */
 struct writer_wish {
-	bool room;      /* as soon as its socket is writable */
-	int64_t due_ms; /* at the latest; INT64_MAX: no deadline */
+	bool room; /* call as soon as the task's socket is writable */
+	/* Call at this time at the latest. INT64_MAX means no deadline. */
+	int64_t due_ms;
 };
 
 struct writer_task {
 	int fd;
-	/* Called with no lock held. */
+	/* The writer thread calls this with no lock held. It returns when to
+	 * call it again. */
 	struct writer_wish (*turn)(void *ctx, bool writable);
 	void *ctx;
 
-	/* Private to the writer; zero-initialize them. */
+	/* The remaining fields are private to the writer, and must start as
+	 * zero. */
 	struct writer_task *next;
 	struct writer_wish wish;
-	unsigned polled_at; /* index in the current poll; 0: not in it */
+	/* The task's index in the current pollfd array, or 0 if it is not
+	 * polled. */
+	unsigned polled_at;
 	bool woken;
 };
 
-/* ERR_NOMEM; ERR_SYSTEM with errno. */
+/* Starts the writer thread. Fails with ERR_NOMEM, or with ERR_SYSTEM and
+ * errno. */
 enum err MUST_CHECK writer_start(struct writer **w);
 /* Stops and frees the writer, after all tasks were removed. Accepts NULL. */
 void writer_end(struct writer *w);
 
-/* The task gets a first turn soon. */
+/* Registers the task, and schedules a first call of its callback. */
 void writer_add(struct writer *w, struct writer_task *t);
 void writer_wake(struct writer *w, struct writer_task *t);
-/* Waits for a running turn of the task, so the caller must hold no lock. */
+/* Unregisters the task. Waits if its callback is running, so the caller must
+ * hold no lock. */
 void writer_remove(struct writer *w, struct writer_task *t);
 
 #endif
