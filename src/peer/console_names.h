@@ -1,5 +1,5 @@
-/* The prompt's commands for reserved names. Their context is the struct peer.
- */
+/* The console commands for the list of reserved names. Their `ctx` is the
+ * struct peer. */
 #ifndef PEER_CONSOLE_NAMES_H
 #define PEER_CONSOLE_NAMES_H
 
@@ -7,8 +7,8 @@
 
 int console_identity(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_reserved(void *ctx, const struct prompt_request *q, struct buf *b);
-/* For `doctor`: it also checks this machine's line. Without a file, it prints
- * nothing. */
+/* Describes the list of reserved names for `doctor`, and checks this machine's
+ * entry. Prints nothing if there is no such file. */
 int console_check_names(void *ctx, const struct prompt_request *q,
 			struct buf *b);
 

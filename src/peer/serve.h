@@ -4,11 +4,14 @@
 
 #include "io/settings/options.h"
 
-/* Reads the messages of the arguments or of --file. Returns an exit status. */
+/* Reads the messages to send from the arguments or from --file. Returns an exit
+ * status. */
 int serve_read_input(const struct options *o);
-/* Starts the peer, waits, and stops it. Returns the exit status. */
+/* Starts the peer, runs it until it has to end, and stops it. Returns the exit
+ * status. */
 int serve(struct options *o);
-/* Returns the status of a start that has failed. */
+/* Returns `status`. If that means a failed start, it may first suggest other
+ * commands (setup_suggest). */
 int give_up(const struct options *o, int status);
 
 #endif

@@ -7,10 +7,12 @@
 #include "io/os/exits.h"
 
 int exit_status_of(enum err e);
-/* Returns the exit status of a start. Prints each line of *why, or else the
- * error itself, and frees *why. */
+/* Converts the result of starting the peer into an exit status. Prints the
+ * lines of *why on stderr, or the error itself if there are none, and frees
+ * *why. */
 int start_verdict(enum err e, struct buf *why);
-/* Returns the exit status of `post`. Both results are an enum rpc_status. */
+/* Returns the exit status of `post`. `queuing` and `confirming` are the enum
+ * rpc_status of its two steps. */
 int post_verdict(int queuing, bool skipped_input, int confirming);
 
 #endif

@@ -14,10 +14,10 @@ struct nearest {
 	size_t edits;
 };
 
-/* Chooses `name` if one of the spellings, separated by spaces, is the nearest
- * so far. */
-static void consider(struct nearest *best, const char *name,
-		     const char *spellings)
+/* Makes `name` the best suggestion if one of its space-separated `spellings` is
+ * closer to the typed word than any candidate so far. */
+static void update_best_match(struct nearest *best, const char *name,
+			      const char *spellings)
 {
 	while (spellings != NULL && *spellings != '\0') {
 		size_t n = strcspn(spellings, " "), edits;
@@ -33,14 +33,15 @@ static void consider(struct nearest *best, const char *name,
 	}
 }
 
-static bool is_negation(const char *name)
+static bool is_negated_option(const char *name)
 {
 	return strncmp(name, "no-", 3) == 0 || strncmp(name, "un", 2) == 0;
 }
 
-/* Returns the nearest option of the task. Returns NULL if that is the opposite,
- * or if an option of another task is as near: "delete k --maching web1" may
- * mean --machine, and --matching would delete on all machines. */
+/* Returns the task's option whose name is closest to `typed`, ignoring options
+ * that mean the opposite. Returns NULL if an option of another task is as
+ * close: "delete k --maching web1" may mean --machine, and --matching would
+ * delete on all machines. */
 static const char *nearest_option(const struct reading *r, const char *typed)
 {
 	struct nearest best = { typed, NULL, SIZE_MAX }, other = best;
@@ -49,26 +50,29 @@ static const char *nearest_option(const struct reading *r, const char *typed)
 	for (size_t i = 0; i < ROWS; i++) {
 		const struct row *row = &option_rows[i];
 
-		if (is_negation(typed + 2) != is_negation(row->name) &&
+		if (is_negated_option(typed + 2) !=
+			    is_negated_option(row->name) &&
 		    near_edits(typed, row->name) > 1)
 			continue;
-		consider((offered & OPTION_BIT(i)) != 0 ? &best : &other,
-			 row->name, row->name);
+		update_best_match((offered & OPTION_BIT(i)) != 0 ? &best
+								 : &other,
+				  row->name, row->name);
 		if ((r->task->takes & OPTION_BIT(i)) != 0)
-			consider(&best, row->name, row->guesses);
+			update_best_match(&best, row->name, row->guesses);
 	}
 	return best.edits < other.edits ? best.name : NULL;
 }
 
-/* Returns the beginnings of the settings that have the effect which their names
- * promise. For a task, most do not: peer.name renames the caller of a query,
- * and selects no machine. */
-static const char *effective_settings(const struct reading *r)
+/* Returns the space-separated prefixes of the settings that are safe to suggest
+ * for this command. For a task, most settings do not do what their names
+ * suggest: peer.name renames the caller of a query, and selects no machine. */
+static const char *suggestible_settings(const struct reading *r)
 {
 	if (r->program == PROGRAM_SEED)
 		return "seed. log. control.directory security. http. "
 		       "peer.network";
-	/* A second mistake may be a misspelled task. */
+	/* Suggest no setting if the command line has a second mistake, which
+	 * may be a misspelled task. */
 	if (r->wrong_count > 1 ||
 	    r->operand_count > (strchr(r->wrong_word, '=') == NULL) ||
 	    (r->task->refuses & O(SET)) != 0)
@@ -81,11 +85,11 @@ static const char *effective_settings(const struct reading *r)
 		       : "security.key_file";
 }
 
-static bool find_setting(const struct reading *r, const char *typed,
-			 char setting[CONFIG_SETTING_MAX])
+static bool find_similar_setting(const struct reading *r, const char *typed,
+				 char setting[CONFIG_SETTING_MAX])
 {
 	char own[CONFIG_SETTING_MAX];
-	const char *list = effective_settings(r);
+	const char *list = suggestible_settings(r);
 
 	snprintf(own, sizeof own, "%s%.40s", r->name, typed);
 	if (!config_find_near(own, setting) &&
@@ -104,7 +108,7 @@ int advise_on_option(const struct reading *r, const char *name)
 	bool is_long = strncmp(name, "--", 2) == 0;
 	const char *option = is_long ? nearest_option(r, name) : NULL;
 
-	if (is_long && find_setting(r, name, setting))
+	if (is_long && find_similar_setting(r, name, setting))
 		snprintf(more, sizeof more, "; did you mean --set %s=VALUE?",
 			 setting);
 	else if (option != NULL)
@@ -122,14 +126,15 @@ int advise_on_word(const struct reading *r, const char *word)
 				"daemon, write 'to' before it";
 
 	for (size_t i = 0; i < TASKS; i++)
-		consider(&best, task_rows[i].name, task_rows[i].name);
+		update_best_match(&best, task_rows[i].name, task_rows[i].name);
 	if (best.name != NULL)
 		snprintf(more, sizeof more, "'; did you mean %s?", best.name);
 	return usage_error(r, "unexpected argument '", word, more);
 }
 
-/* Warns if the argument after the option's value became an operand. */
-static void warn_of_second(const struct reading *r, enum option_id id)
+/* Warns if the word after an option's value became an operand, as "b" does in
+ * "--machine a b". */
+static void warn_about_second_value(const struct reading *r, enum option_id id)
 {
 	for (int i = 0; i < r->operand_count; i++) {
 		struct buf b = { 0 };
@@ -154,8 +159,8 @@ void advise_on_doubts(const struct reading *r)
 		usage_warning(r, "--topic", topic_filter_warning(r->o->topics));
 	if (tag != NULL && strchr(tag, '=') != NULL &&
 	    about_tags_fault(tag) == NULL)
-		warn_of_second(r, OPT_TAG);
+		warn_about_second_value(r, OPT_TAG);
 	if (name != NULL && r->o->query != NULL &&
 	    about_name_fault(name) == NULL)
-		warn_of_second(r, OPT_MACHINE);
+		warn_about_second_value(r, OPT_MACHINE);
 }

@@ -30,7 +30,7 @@ bool places_variable(char *const *envp, const char *name, char *out,
 }
 
 /* Appends to a path. Returns false if the result would be too long. */
-static bool add(char *path, size_t size, const char *more)
+static bool append_to_path(char *path, size_t size, const char *more)
 {
 	size_t n = strlen(path), len = strlen(more);
 
@@ -47,14 +47,14 @@ static bool get_user_directory(char *const *envp, const char *variable,
 {
 	return places_variable(envp, variable, out, size) ||
 	       (places_variable(envp, "HOME=", out, size) &&
-		strcmp(out, "/") != 0 && add(out, size, below_home));
+		strcmp(out, "/") != 0 && append_to_path(out, size, below_home));
 }
 
 bool places_config(char *const *envp, char *out, size_t size)
 {
 	return get_user_directory(envp, "XDG_CONFIG_HOME=", "/.config", out,
 				  size) &&
-	       add(out, size, "/" DIRECTORY "/config.ini");
+	       append_to_path(out, size, "/" DIRECTORY "/config.ini");
 }
 
 void places_state(char *const *envp, char *out, size_t size)
@@ -62,7 +62,7 @@ void places_state(char *const *envp, char *out, size_t size)
 	if (places_variable(envp, "STATE_DIRECTORY=", out, size) ||
 	    (get_user_directory(envp, "XDG_STATE_HOME=", "/.local/state", out,
 				size) &&
-	     add(out, size, "/" DIRECTORY)))
+	     append_to_path(out, size, "/" DIRECTORY)))
 		return;
 	snprintf(out, size, "/var/lib/" DIRECTORY);
 }

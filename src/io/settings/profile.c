@@ -20,9 +20,11 @@ struct profile options_profile(const struct options *o)
 		.needs_history = o->trace_id != NULL,
 		.may_attach = options_may_attach(o),
 		.may_move = !daemon && !o->listen_given,
-		/* A pipeline writes no files unless it is given a directory. */
+		/* `send` and `receive` write no log unless --log-dir is
+		 * given. */
 		.has_log = daemon || o->log_dir_given,
-		/* A hook that publishes would trigger itself forever. */
+		/* `send` ignores the configured hooks; otherwise a hook that
+		 * runs it would trigger itself forever. */
 		.has_hooks = daemon || o->hooks_given,
 		/* A program that only sends exits too soon to be scraped. */
 		.has_http = daemon || o->receive,

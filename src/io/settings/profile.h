@@ -1,6 +1,6 @@
-/* Describes the program that runs a member or a client. The modules below
- * bin/peer and the library read this instead of the command line. It is filled
- * in once. */
+/* A profile describes the running program: its configuration, and what it needs
+ * from the network. bin/peer and libseedpeer each fill one in at the start, so
+ * that the modules below them need not know about command lines. */
 #ifndef IO_SETTINGS_PROFILE_H
 #define IO_SETTINGS_PROFILE_H
 
@@ -17,31 +17,47 @@ enum source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION };
 struct options;
 
 struct profile {
-	const struct config *config;   /* as it was at the start */
-	const char *config_path;       /* NULL: no file was read */
-	const uint8_t *sources;        /* by the index of config_next_chosen */
-	const struct options *options; /* opaque; for reloads */
+	/* The configuration at the start; a reload does not change it. */
+	const struct config *config;
+	const char *config_path; /* NULL if no configuration file was read */
+	/* The enum source of each setting, by its index in
+	 * config_next_chosen. */
+	const uint8_t *sources;
+	/* The parsed options, kept for reloading the configuration. */
+	const struct options *options;
 
-	bool daemon; /* it serves its machine; otherwise it does one or both: */
+	/* The program is a daemon. Any other program publishes, subscribes, or
+	 * both. */
+	bool daemon;
 	bool publishes, subscribes;
-	bool needs_identity; /* it may publish in any way, so it has to sign */
-	bool needs_history;  /* even if it only publishes */
-	bool may_attach;     /* to a local daemon, as its client */
-	bool may_move;       /* to another port if its own is taken */
-	bool has_log;        /* a log file, and a control socket */
+	/* The program may publish by some means, so with [security] sign it
+	 * needs a signing key. */
+	bool needs_identity;
+	/* The program needs earlier messages even if it only publishes, as for
+	 * --trace=ID. */
+	bool needs_history;
+	/* The program may be a client of the local daemon, instead of running
+	 * its own peer. */
+	bool may_attach;
+	/* The peer may listen on another port if the configured one is
+	 * taken. */
+	bool may_move;
+	bool has_log; /* The program has a log file and a control socket. */
 	bool has_hooks, has_http;
 
-	const char *topics; /* the filter of its subscription */
+	const char *topics; /* the topic filter of the program's subscription */
 	bool ordered, since_last;
 	int64_t wait_ms;
-	bool outlasts_holds; /* a hold for a slow neighbor restarts the wait */
+	/* The timeout wait_ms restarts while the daemon holds messages back for
+	 * a slow neighbor. */
+	bool outlasts_holds;
 };
 
-/* Reads the configuration of a program without a command line, and sets the
- * first group of fields and has_hooks. *config is the same as p->config. path:
- * as -c, or NULL. settings: texts as for --set, each with its NUL. *why gets
- * the reason of an error, or warnings. Call profile_free either way. Any
- * thread. */
+/* Reads the configuration of a program that has no command line. Sets config,
+ * config_path, sources, options and has_hooks of *p; *config is a writable
+ * pointer to p->config. `path` is the file, or NULL for the default. `settings`
+ * holds NUL-terminated texts as for --set. *why gets the error or any warnings.
+ * Call profile_free even after an error. Thread-safe. */
 enum err MUST_CHECK profile_read(struct profile *p, struct config **config,
 				 const char *path, const struct buf *settings,
 				 char *const *envp, struct buf *why);

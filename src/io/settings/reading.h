@@ -1,5 +1,6 @@
-/* Reading a configuration: what the command line (options.c) leaves to the
- * other sources (sources.c). */
+/* The state and internal functions of reading the settings. arguments.c parses
+ * the command line into a struct reading. sources.c then applies the
+ * configuration file, the environment and the options, in that order. */
 #ifndef IO_READING_H
 #define IO_READING_H
 
@@ -7,9 +8,11 @@
 #include "io/os/dropins.h"
 #include "io/settings/tables.h"
 
-#define GO_ON (-1) /* not an exit status */
+/* Returned in place of an exit status when the program should continue. */
+#define GO_ON (-1)
 
-/* A setting waits here until the file and the environment were read. */
+/* A setting from the command line. It is applied last, so that it overrides the
+ * file and the environment. */
 struct setting {
 	const struct row *row;
 	const char *value;
@@ -18,48 +21,66 @@ struct setting {
 struct reading {
 	struct options *o;
 	enum program program;
-	const char *name;         /* of the program; NULL: the library */
-	const char *command;      /* how it was called, or NULL */
-	const char *path;         /* of -c, or NULL */
+	/* The program's name, "peer" or "seed"; NULL in the library. */
+	const char *name;
+	/* The command by which the program was invoked, or NULL. */
+	const char *command;
+	const char *path;         /* the path given with -c, or NULL */
 	const char *after_dashes; /* the argument after "--", or NULL */
-	struct buf text;          /* of the file that was read */
-	struct dropins dropins;   /* of that file */
-	struct buf unit_text;     /* of a unit's .env file, */
-	char **unit_envp;         /* and its variables; or NULL */
-	struct setting *settings; /* room for argc of them */
+	struct buf text;          /* the content of the configuration file */
+	struct dropins dropins;   /* the configuration file's drop-ins */
+	struct buf unit_text; /* the content of a systemd unit's .env file */
+	char **unit_envp;     /* the variables parsed from unit_text, or NULL */
+	/* The settings from the command line; the array has room for argc
+	 * entries. */
+	struct setting *settings;
 	size_t setting_count;
-	struct buf *why; /* takes what is wrong; NULL: stderr does */
-	bool placed;     /* [control] directory was worked out */
+	/* Collects the error messages. If it is NULL, they go to stderr. */
+	struct buf *why;
+	bool placed; /* [control] directory was chosen automatically. */
 
 	const struct task *task;
-	uint64_t given;  /* a mask of options */
-	char **operands; /* without the task's word and its option's value */
+	uint64_t given; /* an OPTION_BIT for each option that was given */
+	/* The operands, without the task's name and without an operand that
+	 * became the value of the task's option. */
+	char **operands;
 	int operand_count;
-	bool upload_first;          /* that word precedes --applied */
-	const struct task *by_word; /* the task given as a word, or NULL */
-	bool full_help;             /* --help rather than -h */
-	const char *after[ROWS];    /* the operand directly after each option */
-	const struct row *lacks_value; /* the line ends before its value */
-	int wrong_count;               /* of the options that getopt rejected */
-	int wrong_code, wrong_option;  /* its result and optopt for the first */
+	/* The word "upload" precedes --applied on the command line. */
+	bool upload_first;
+	/* The task if it was given as a word ("get") rather than as an option
+	 * ("--get"); otherwise NULL. */
+	const struct task *by_word;
+	bool full_help;          /* the user typed --help rather than -h */
+	const char *after[ROWS]; /* the operand directly after each option */
+	/* The last option, if the command line ends before its value; otherwise
+	 * NULL. */
+	const struct row *lacks_value;
+	int wrong_count; /* how many options getopt has rejected */
+	/* getopt's result and optopt for the first rejected option. */
+	int wrong_code, wrong_option;
 	const char *wrong_word;
 };
 
-/* Whatever stands in argv, it must not play with the terminal. */
+/* Appends user-supplied text with its control characters escaped, so that it is
+ * safe to print on a terminal. */
 void reading_add_word(struct buf *b, const char *text);
-/* A line on stderr, or into r->why. Frees b. */
+/* Prints `b` as a line on stderr, or appends it to r->why if that is set. Frees
+ * `b`. */
 void reading_complain(const struct reading *r, struct buf *b);
 
-/* Lays the file, the environment and the options over the defaults, and checks
- * the result. GO_ON, or how to exit: then it is said. */
+/* Applies the file, the environment and the options over the defaults, and
+ * checks the result. Returns GO_ON, or an exit status after reporting the
+ * error. */
 int sources_load(struct reading *r, char *const *envp);
-/* A config_setter for --print-config; ctx is the struct reading. */
+/* Appends the source of a setting's value for --print-config: an option, a
+ * variable, or FILE:LINE. `ctx` is the struct reading. */
 void sources_setter(void *ctx, const char *setting, struct buf *out);
 
-/* The command line, from the lowest file up. An int is GO_ON or an exit status.
- */
+/* The functions below parse the command line. They are grouped by source file,
+ * lowest layer first. An int result is GO_ON or an exit status. */
 
-/* usage.c. A `why` or `warning` of NULL prints nothing. */
+/* usage.c prints usage errors and warnings. If `why` or `warning` is NULL,
+ * nothing is printed. */
 void usage_add_command(struct buf *b, const struct reading *r);
 int usage_error(const struct reading *r, const char *before, const char *word,
 		const char *after);
@@ -67,33 +88,35 @@ int topic_error(const struct reading *r, const char *topic, const char *why);
 void usage_warning(const struct reading *r, const char *option,
 		   const char *warning);
 
-/* option_table.c */
+/* option_table.c looks up options, and stores their values. */
 const struct row *option_named(const char *name);
 bool option_value_is_optional(const struct row *row);
 uint64_t options_of(enum program program);
 int option_take(struct reading *r, const struct row *row, const char *value);
 
-/* tasks.c */
+/* tasks.c selects the task, and checks that the options fit it. */
 const struct task *task_named(const char *word);
-/* Makes t the task if there is none yet, or if t takes the current one as an
- * option, as put takes --applied. */
+/* Selects task `t` if none is selected yet, or if `t` accepts the selected one
+ * as an option, as put accepts --applied. */
 void task_choose(struct reading *r, const struct task *t);
-/* Returns the options to suggest and to complete. */
+/* Returns a mask of the options to offer in suggestions and shell
+ * completion. */
 uint64_t task_offers(const struct reading *r);
-/* Checks the options and operands, and completes r->o. */
+/* Checks the options and operands against the task, and fills in the rest of
+ * r->o. */
 int task_check(struct reading *r);
 
-/* advice.c: the errors for an unknown option or task, and the warnings about a
- * valid line. */
+/* advice.c reports an unknown option or task with a suggestion, and warns about
+ * a command line that is valid but suspicious. */
 int advise_on_option(const struct reading *r, const char *name);
 int advise_on_word(const struct reading *r, const char *word);
 void advise_on_doubts(const struct reading *r);
 
-/* arguments.c: the first only fills in *r; the second also checks it. */
+/* arguments_scan only parses argv into *r; arguments_read also validates it. */
 int arguments_scan(struct reading *r, int argc, char **argv);
 int arguments_read(struct reading *r, int argc, char **argv);
 
-/* help.c and complete.c append what is to be printed. */
+/* These append the help text and the answer for shell completion to `b`. */
 void help_describe(struct buf *b, const struct reading *r);
 void complete_describe(struct buf *b, struct reading *r, int argc, char **argv);
 

@@ -27,7 +27,7 @@ static bool is_owned_by(const char *path, uid_t uid)
 	return stat(path, &st) == 0 && st.st_uid == uid;
 }
 
-static bool has_line(const char *path, const char *pattern)
+static bool file_has_matching_line(const char *path, const char *pattern)
 {
 	FILE *file = fopen(path, "re");
 	bool found = false;
@@ -42,7 +42,7 @@ static bool has_line(const char *path, const char *pattern)
 }
 
 /* Returns whether a local unit, drop-in or .env file has a matching line. */
-static bool units_have(const char *pattern)
+static bool units_have_matching_line(const char *pattern)
 {
 	glob_t units = { 0 };
 	bool found = false;
@@ -51,7 +51,7 @@ static bool units_have(const char *pattern)
 	(void)glob(UNITS ".d/*.conf", GLOB_APPEND, NULL, &units);
 	(void)glob(ENVIRONMENT_FILES, GLOB_APPEND, NULL, &units);
 	for (size_t i = 0; i < units.gl_pathc && !found; i++)
-		found = has_line(units.gl_pathv[i], pattern);
+		found = file_has_matching_line(units.gl_pathv[i], pattern);
 	globfree(&units);
 	return found;
 }
@@ -60,13 +60,14 @@ static bool units_have(const char *pattern)
  * as root, on behalf of the service. */
 static bool uses_credentials(void)
 {
-	return units_have("LoadCredential*");
+	return units_have_matching_line("LoadCredential*");
 }
 
 bool service_changes_lookup(void)
 {
-	return units_have("PATH=*") || units_have("Environment*[=\" ]PATH=*") ||
-	       units_have("WorkingDirectory=*");
+	return units_have_matching_line("PATH=*") ||
+	       units_have_matching_line("Environment*[=\" ]PATH=*") ||
+	       units_have_matching_line("WorkingDirectory=*");
 }
 
 bool service_user_is_current(void)
@@ -93,7 +94,7 @@ static bool is_in_group(gid_t gid)
 
 /* Returns true, and prints a notice, if the caller cannot read the path because
  * it is private to the service. */
-static bool skip_private(const char *program, const char *path, uid_t owner)
+static bool skip_if_private(const char *program, const char *path, uid_t owner)
 {
 	char copy[CONFIG_TEXT_MAX], *at = copy;
 	struct stat st;
@@ -111,15 +112,16 @@ static bool skip_private(const char *program, const char *path, uid_t owner)
 	return true;
 }
 
-static void limit_check(const char *program, struct options *o, uid_t owner)
+static void exclude_private_files(const char *program, struct options *o,
+				  uid_t owner)
 {
 	struct config *c = &o->config;
 	char *paths[] = { c->http.token_file, c->peer.state_dir,
 			  c->seed.state_dir };
 
-	o->skip_key = skip_private(program, c->security.key_file, owner);
+	o->skip_key = skip_if_private(program, c->security.key_file, owner);
 	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
-		if (skip_private(program, paths[i], owner))
+		if (skip_if_private(program, paths[i], owner))
 			*paths[i] = '\0';
 }
 
@@ -131,7 +133,7 @@ static bool is_hidden_credential(const char *path)
 	       access(path, R_OK) != 0;
 }
 
-static int become(const char *program, uid_t uid, gid_t gid)
+static int switch_user(const char *program, uid_t uid, gid_t gid)
 {
 	if (initgroups(SERVICE_USER, gid) == 0 && setgid(gid) == 0 &&
 	    setuid(uid) == 0)
@@ -160,7 +162,7 @@ int service_user_prepare(struct options *o)
 	owns_key = is_owned_by(o->config.security.key_file, user->pw_uid);
 	if (geteuid() != 0 && geteuid() != user->pw_uid) {
 		if (o->check && is_in_group(user->pw_gid))
-			limit_check(program, o, user->pw_uid);
+			exclude_private_files(program, o, user->pw_uid);
 		return -1;
 	}
 	diagnoses = o->doctor && (owns_key || places_is_system(o->config_path));
@@ -168,7 +170,7 @@ int service_user_prepare(struct options *o)
 		memcpy(o->config.log.directory, SERVICE_LOGS,
 		       sizeof SERVICE_LOGS);
 	if (geteuid() == 0 && (owns_key || (diagnoses && !uses_credentials())))
-		return become(program, user->pw_uid, user->pw_gid);
+		return switch_user(program, user->pw_uid, user->pw_gid);
 	return -1;
 }
 
@@ -185,6 +187,6 @@ int service_user_become(void)
 {
 	const struct passwd *user = getpwnam(SERVICE_USER);
 
-	return user != NULL ? become("peer", user->pw_uid, user->pw_gid)
+	return user != NULL ? switch_user("peer", user->pw_uid, user->pw_gid)
 			    : EXIT_FAILED;
 }

@@ -1,5 +1,6 @@
-/* Inspection of the system service by root and by the group "seedpeer".
- * Main thread, before any other exists. */
+/* Lets root and members of the group "seedpeer" inspect the system service,
+ * whose files belong to the user "seedpeer". Call these functions before any
+ * thread is started, unless noted otherwise. */
 #ifndef IO_SERVICE_USER_H
 #define IO_SERVICE_USER_H
 
@@ -10,14 +11,17 @@
 #define SERVICE_SOCKETS "/run/seedpeer"
 #define SERVICE_ENABLED "/etc/systemd/system/multi-user.target.wants/"
 
-/* Prepares --check, --doctor, --list, --map, --members and --trace; ignores
- * other commands. Root becomes the service's user if the configuration is the
- * service's. For the group, --check omits that user's private files. Returns
- * -1 to continue, or the exit status. */
+/* Prepares for --check, --doctor, --list, --map, --members or --trace; does
+ * nothing for other commands. Root switches to the service's user if the
+ * configuration is the service's. For members of the service's group, --check
+ * skips that user's private files. Returns -1 to continue, or an exit
+ * status. */
 int service_user_prepare(struct options *o);
-/* Returns whether this is root and the key belongs to the service's user. */
+/* Returns whether this process is root, and the network key's file belongs to
+ * the service's user. */
 bool service_user_has_key(const struct options *o);
-/* Root becomes that user. Returns -1 to continue, or the exit status. */
+/* Switches from root to the service's user. Returns -1 to continue, or an exit
+ * status. */
 int service_user_become(void);
 
 /* Returns whether this process runs as the service's user. Any thread. */

@@ -5,17 +5,17 @@
 
 #define BLANKS " \t\r"
 
-static size_t trimmed(const char *text, size_t n)
+static size_t trimmed_length(const char *text, size_t n)
 {
 	while (n > 0 && strchr(BLANKS, text[n - 1]) != NULL)
 		n--;
 	return n;
 }
 
-/* Removes the quotes around a value, and the backslashes that escape. */
-static void copy_value(char *to, const char *value)
+/* Copies a value without its surrounding quotes and escaping backslashes. */
+static void copy_unquoted_value(char *to, const char *value)
 {
-	const char *end = value + trimmed(value, strlen(value));
+	const char *end = value + trimmed_length(value, strlen(value));
 	char quote = '\0';
 
 	if (end - value >= 2 && strchr("\"'", *value) != NULL &&
@@ -33,16 +33,17 @@ static void copy_value(char *to, const char *value)
 }
 
 /* Rewrites a line as NAME=VALUE. Returns NULL if it is no assignment. */
-static char *assignment(char *line)
+static char *normalize_assignment(char *line)
 {
 	char *name = line + strspn(line, BLANKS), *equals = strchr(name, '=');
 	size_t n;
 
 	if (equals == NULL || *name == '#' || *name == ';')
 		return NULL;
-	n = trimmed(name, (size_t)(equals - name));
+	n = trimmed_length(name, (size_t)(equals - name));
 	name[n] = '=';
-	copy_value(name + n + 1, equals + 1 + strspn(equals + 1, BLANKS));
+	copy_unquoted_value(name + n + 1,
+			    equals + 1 + strspn(equals + 1, BLANKS));
 	return name;
 }
 
@@ -59,9 +60,9 @@ char **unit_env_parse(char *text, char *const *others)
 	if (all == NULL)
 		return NULL;
 	for (char *at = text; (at = strstr(at, "\\\n")) != NULL;)
-		memmove(at, at + 2, strlen(at + 2) + 1); /* a continued line */
+		memmove(at, at + 2, strlen(at + 2) + 1); /* joins the lines */
 	while (text != NULL) {
-		all[n] = assignment(strsep(&text, "\n"));
+		all[n] = normalize_assignment(strsep(&text, "\n"));
 		n += all[n] != NULL;
 	}
 	for (size_t i = 0; i < count; i++)

@@ -1,17 +1,20 @@
-/* Runs commands through the local daemon, for users who cannot read the key.
- * peer/delegation.h has the format. Main thread; all return an exit status. */
+/* Runs commands through the local daemon, for users who cannot read the network
+ * key. The request goes over the control socket, and peer/delegation.h serves
+ * it. All functions are for the main thread, and return an exit status. */
 #ifndef PEER_CMD_REMOTE_H
 #define PEER_CMD_REMOTE_H
 
 #include "peer/stdio/arguments.h"
 #include "engine/query/request.h"
 
-/* --members, --list, --map, --trace and --doctor. Returns -1 if this process
- * must do the work itself. */
+/* Runs --members, --list, --map, --trace or --doctor through the daemon.
+ * Returns -1 if this process must do the work itself. */
 int remote_inspect(const struct options *o, const struct given *given);
-/* --forget, which the daemon does for all users. */
+/* Runs --forget. This always goes through the daemon, even for users who can
+ * read the network key. */
 int remote_forget(const struct options *o);
-/* --query, --confirm and --applied, as wait_serve. *lines must be empty. */
+/* Runs --query, --confirm or --applied through the daemon. *lines, which must
+ * be empty, gets the output, and *summary the text for stderr. */
 int remote_ask(const struct options *o, const struct request *q,
 	       struct buf *lines, struct buf *summary);
 

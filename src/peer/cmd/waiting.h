@@ -4,11 +4,13 @@
 
 #include "io/settings/options.h"
 
-/* Says on stderr what the command waits for, and how to start a daemon. A
- * script is not told if a daemon has run here, because it may be restarting.
- * ctx is the command's struct options; see value_client_on_wait. */
+/* Prints on stderr that the command is waiting for a daemon, and how to start
+ * one. Stays silent if stderr is no terminal and a daemon has run here before,
+ * because that may just be restarting. A callback for value_client_on_wait;
+ * `ctx` is the struct options. */
 void waiting_announce(const void *ctx);
-/* Appends the program with the caller's file and --set options, for a shell. */
+/* Appends a shell-quoted command line with this program, its configuration file
+ * and its --set options. */
 void waiting_add_command(struct buf *b, const struct options *o);
 
 #endif

@@ -6,8 +6,12 @@
 
 #include <string.h>
 
-#define CONNECT_MS 500 /* for seeds that are not up, if another one answers */
-#define SLOW_CONNECT_MS 5000 /* if none does, and for a repair */
+/* The connect timeout of the first attempt. It is short because some seeds may
+ * not be set up yet. */
+#define CONNECT_MS 500
+/* The connect timeout if no seed has answered quickly, or if this machine's key
+ * may be replaced. */
+#define SLOW_CONNECT_MS 5000
 
 struct question {
 	const struct config_seed *seed;
@@ -18,7 +22,7 @@ struct question {
 	enum err answer;
 };
 
-static void *ask(void *question)
+static void *try_seed_handshake(void *question)
 {
 	struct question *q = question;
 
@@ -26,9 +30,10 @@ static void *ask(void *question)
 	return NULL;
 }
 
-/* Returns whether seed i of c runs on this machine, in a network with others.
- */
-static bool is_ours(const struct plan *p, const struct config *c, size_t i)
+/* Returns whether seed `i` of `c` runs on this machine. Always false if the
+ * whole network is on loopback. */
+static bool is_local_seed(const struct plan *p, const struct config *c,
+			  size_t i)
 {
 	size_t k = config_seed_place(&p->config, &c->seeds[i]);
 
@@ -36,11 +41,14 @@ static bool is_ours(const struct plan *p, const struct config *c, size_t i)
 	       (k < p->config.seed_count ? p->local[k] : p->dropped[i]);
 }
 
-/* Asks all seeds of c at once. This machine's own seed gets its key from this
- * setup. Its refusal therefore never counts, and it speaks for the old key only
- * if no other seed of the join file refuses that. */
-static struct votes vote(const struct plan *p, const struct config *c,
-			 const struct member_key *key, int64_t connect_ms)
+/* Tries `key` on all seeds of `c` in parallel, and counts their answers. A seed
+ * on this machine gets its key from this very setup, so its refusal never
+ * counts. Its acceptance of the old key counts only if no seed of the join file
+ * refuses that key. */
+static struct votes try_key_on_seeds(const struct plan *p,
+				     const struct config *c,
+				     const struct member_key *key,
+				     int64_t connect_ms)
 {
 	const struct greeting g = { .role = CHANNEL_TO_SEED, .pass = key };
 	struct question q[CONFIG_SEEDS_MAX];
@@ -51,18 +59,18 @@ static struct votes vote(const struct plan *p, const struct config *c,
 	for (size_t i = 0; i < n; i++) {
 		q[i] = (struct question){ &c->seeds[i], &g,
 					  .connect_ms = connect_ms };
-		q[i].started =
-			thread_start(&q[i].thread, ask, &q[i], "ask") == ERR_OK;
+		q[i].started = thread_start(&q[i].thread, try_seed_handshake,
+					    &q[i], "ask") == ERR_OK;
 	}
 	for (size_t i = 0; i < n; i++) {
 		if (q[i].started)
 			thread_join(q[i].thread);
 		else
-			ask(&q[i]);
+			try_seed_handshake(&q[i]);
 		v.accepted += q[i].answer == ERR_OK;
-		v.refused += q[i].answer == ERR_KEY && !is_ours(p, c, i);
+		v.refused += q[i].answer == ERR_KEY && !is_local_seed(p, c, i);
 		v.strangers += q[i].answer == ERR_NO_SEED;
-		ours += q[i].answer == ERR_OK && is_ours(p, c, i);
+		ours += q[i].answer == ERR_OK && is_local_seed(p, c, i);
 		overruled |= q[i].answer == ERR_KEY &&
 			     config_has_seed(&p->config, &c->seeds[i]);
 	}
@@ -71,8 +79,9 @@ static struct votes vote(const struct plan *p, const struct config *c,
 	return v;
 }
 
-/* Returns whether the notice beside the configuration has replaced the key. */
-static bool is_revoked(const struct plan *p, const struct member_key *key)
+/* Returns whether the key change notice, which is stored beside the
+ * configuration, has superseded `key`. */
+static bool is_key_revoked(const struct plan *p, const struct member_key *key)
 {
 	struct member_key pass = notice_pass_of(key);
 	struct buf path = { 0 }, text = { 0 };
@@ -94,7 +103,7 @@ static bool is_revoked(const struct plan *p, const struct member_key *key)
 
 /* Returns whether a key is in use. One seed that accepts it is no proof,
  * because an excluded seed keeps the old key. */
-static bool is_in_use(struct votes v)
+static bool is_key_in_use(struct votes v)
 {
 	return v.accepted > 0 && v.accepted >= v.refused;
 }
@@ -103,7 +112,7 @@ enum key_verdict key_judge(const struct key_facts *f)
 {
 	if (f->revoked || (f->file.refused > 0 && f->file.accepted == 0))
 		return KEY_OUTDATED;
-	if (f->replaces && is_in_use(f->file) && !is_in_use(f->own))
+	if (f->replaces && is_key_in_use(f->file) && !is_key_in_use(f->own))
 		return KEY_REPLACES;
 	return f->foreign ? KEY_DIFFERS : KEY_FITS;
 }
@@ -114,17 +123,17 @@ bool key_check(struct plan *p)
 	bool other = !key_id_equal(&key->id, &own->id);
 	struct key_facts f = {
 		.foreign = keyring_find(&p->keys, &key->id) == NULL,
-		.revoked = other && is_revoked(p, key),
+		.revoked = other && is_key_revoked(p, key),
 		.replaces = other && p->options->update && !p->new_config
 	};
 	enum key_verdict verdict;
 
 	if (!f.replaces)
-		f.file = vote(p, &p->config, key, CONNECT_MS);
+		f.file = try_key_on_seeds(p, &p->config, key, CONNECT_MS);
 	if (f.file.accepted + f.file.refused == 0)
-		f.file = vote(p, &p->config, key, SLOW_CONNECT_MS);
+		f.file = try_key_on_seeds(p, &p->config, key, SLOW_CONNECT_MS);
 	if (f.replaces && f.file.accepted > 0)
-		f.own = vote(p, &p->before, own, SLOW_CONNECT_MS);
+		f.own = try_key_on_seeds(p, &p->before, own, SLOW_CONNECT_MS);
 	verdict = key_judge(&f);
 	if (verdict == KEY_OUTDATED)
 		buf_fmt(&p->why,

@@ -1,22 +1,29 @@
-/* Checks the key of a join file against the seeds and this machine's key. */
+/* Checks the network key in a join file: whether the seeds accept it, and
+ * whether it matches this machine's key. */
 #ifndef PEER_SETUP_KEY_CHECK_H
 #define PEER_SETUP_KEY_CHECK_H
 
 #include "peer/setup/plan.h"
 
 struct key_facts {
+	/* How the seeds answered a handshake with the join file's key (`file`),
+	 * and with this machine's key (`own`). Each key is tried on the seeds
+	 * that are listed with it. `strangers` answered, but are no seeds. */
 	struct votes {
 		size_t accepted, refused, strangers;
-	} file, own;   /* on each key, by the seeds that are listed with it */
-	bool foreign;  /* the key file exists, and lacks the join file's key */
-	bool revoked;  /* this machine's notice has replaced the file's key */
-	bool replaces; /* --update may replace the machine's first key */
+	} file, own;
+	bool foreign; /* the key file exists, and lacks the join file's key */
+	/* A key change notice on this machine has superseded the join file's
+	 * key. */
+	bool revoked;
+	bool replaces; /* --update may replace this machine's primary key. */
 };
 
 enum key_verdict { KEY_FITS, KEY_REPLACES, KEY_OUTDATED, KEY_DIFFERS };
 
 enum key_verdict key_judge(const struct key_facts *f);
-/* Asks the seeds, and plans a new key if the machine's own is outdated. */
+/* Tries the join file's key on the seeds, and plans to install it if this
+ * machine's key is outdated. Returns false if the key cannot be used. */
 bool key_check(struct plan *p);
 
 #endif

@@ -16,13 +16,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static bool fail(struct plan *p, const char *path, const char *reason)
+static bool fail_with_reason(struct plan *p, const char *path,
+			     const char *reason)
 {
 	(void)files_explain(&p->why, path, reason);
 	return false;
 }
 
-static bool is_absent(const char *path)
+static bool is_file_missing(const char *path)
 {
 	struct stat st;
 
@@ -36,8 +37,9 @@ static bool read_file(struct plan *p, const char *path, size_t max,
 
 	if (e == ERR_OK && buf_text(out) == NULL)
 		e = ERR_NOMEM;
-	return e == ERR_OK ||
-	       fail(p, path, e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	return e == ERR_OK || fail_with_reason(p, path,
+					       e == ERR_SYSTEM ? strerror(errno)
+							       : err_text(e));
 }
 
 static bool choose_paths(struct plan *p)
@@ -50,26 +52,28 @@ static bool choose_paths(struct plan *p)
 
 	if (given == NULL) {
 		if (!places_config(environ, path, PATH_MAX))
-			return fail(p, "HOME", "not set; use -c FILE");
+			return fail_with_reason(p, "HOME",
+						"not set; use -c FILE");
 	} else if (*given != '/' && getcwd(cwd, sizeof cwd) == NULL) {
-		return fail(p, given, strerror(errno));
+		return fail_with_reason(p, given, strerror(errno));
 	} else if (snprintf(path, PATH_MAX, "%s%s%s", cwd,
 			    *cwd != '\0' ? "/" : "", given) >= PATH_MAX) {
-		return fail(p, given, strerror(ENAMETOOLONG));
+		return fail_with_reason(p, given, strerror(ENAMETOOLONG));
 	}
 	n = (int)(strrchr(path, '/') - path);
 	if (snprintf(p->key_path, PATH_MAX, "%.*s/key", n, path) >= PATH_MAX ||
 	    snprintf(p->join_path, PATH_MAX, "%.*s/join", n, path) >= PATH_MAX)
-		return fail(p, path, strerror(ENAMETOOLONG));
+		return fail_with_reason(p, path, strerror(ENAMETOOLONG));
 	if (path[n + 1] == '\0' || strcmp(path, p->key_path) == 0 ||
 	    strcmp(path, p->join_path) == 0)
-		return fail(p, path,
-			    "-c needs a file name other than 'key' and 'join'");
+		return fail_with_reason(
+			p, path,
+			"-c needs a file name other than 'key' and 'join'");
 	return true;
 }
 
-/* Adds the hosts of one argument, which commas may separate. */
-static bool add_hosts(struct plan *p, const char *word)
+/* Adds a seed for each comma-separated host in one argument. */
+static bool add_seed_hosts(struct plan *p, const char *word)
 {
 	struct buf host = { 0 };
 	bool ok = *word != '\0' || join_add_seed(&p->config, word, &p->why);
@@ -87,7 +91,7 @@ static bool add_hosts(struct plan *p, const char *word)
 	return ok;
 }
 
-static bool read_network(struct plan *p)
+static bool read_seeds_and_keys(struct plan *p)
 {
 	const struct options *o = p->options;
 	struct config_fault fault;
@@ -100,15 +104,15 @@ static bool read_network(struct plan *p)
 		     join_parse(&text, &p->config, &p->join_keys, &p->why);
 	p->keys = p->join_keys;
 	for (int i = 0; ok && i < o->word_count; i++)
-		ok = add_hosts(p, o->words[i]);
+		ok = add_seed_hosts(p, o->words[i]);
 	buf_free(&text);
 	return ok && (config_check_seeds(&p->config, &fault) == ERR_OK ||
-		      fail(p, "invalid seeds", fault.why));
+		      fail_with_reason(p, "invalid seeds", fault.why));
 }
 
 /* Returns whether c has exactly the settings of the sample configuration, which
  * all releases install. */
-static bool is_sample(const struct config *c)
+static bool is_sample_config(const struct config *c)
 {
 	static const char text[] = "[seeds]\nnode1 = 127.0.0.1:5345\n"
 				   "node2 = 127.0.0.1:5281\n"
@@ -140,37 +144,39 @@ static bool parse_config(struct plan *p, const struct buf *text,
 {
 	config_init(c);
 	if (text->failed)
-		return fail(p, p->config_path, err_text(ERR_NOMEM));
+		return fail_with_reason(p, p->config_path, err_text(ERR_NOMEM));
 	if (config_read(c, p->config_path, text->data, text->len, &p->why) !=
 	    ERR_OK)
 		return false;
-	buf_reset(&p->why); /* warnings */
+	buf_reset(&p->why); /* discard the parser's warnings */
 	return true;
 }
 
-/* Applies the drop-ins to the planned file, and fails if they defeat the plan.
- */
-static bool keeps_plan(struct plan *p, const struct config *wanted)
+/* Applies the drop-ins to the planned configuration. Fails if they override its
+ * seeds, key file, tags or listen address. */
+static bool apply_and_check_dropins(struct plan *p, const struct config *wanted)
 {
 	const struct config *c = &p->config;
 
 	if (!dropins_apply(&p->dropins, &p->config, &p->why))
 		return false;
-	buf_reset(&p->why); /* warnings */
+	buf_reset(&p->why); /* discard the drop-ins' warnings */
 	return p->dropins.count == 0 ||
 	       (same_seeds(c, wanted) &&
 		strcmp(c->security.key_file, p->key_path) == 0 &&
 		list_has_all(c->peer.about.tags, p->options->tags) &&
 		(!p->new_config || p->options->setup_listen == NULL ||
 		 strcmp(c->peer.listen, wanted->peer.listen) == 0)) ||
-	       fail(p, p->dropins.folder.data,
-		    "a file there overrides the seeds, key_file, tags or "
-		    "listen "
-		    "of this command; remove that setting");
+	       fail_with_reason(
+		       p, p->dropins.folder.data,
+		       "a file there overrides the seeds, key_file, tags or "
+		       "listen "
+		       "of this command; remove that setting");
 }
 
-/* With --update, a seed that is named without a port keeps its own. */
-static void keep_ports(struct plan *p)
+/* With --update, an existing seed that is named without a port keeps its
+ * configured port. */
+static void keep_existing_ports(struct plan *p)
 {
 	for (size_t i = 0; i < p->config.seed_count; i++) {
 		struct config_seed *s = &p->config.seeds[i];
@@ -183,66 +189,70 @@ static void keep_ports(struct plan *p)
 	}
 }
 
-/* Plans the existing file with the new seeds. */
+/* Builds the text of the existing configuration file with the new seeds, and
+ * checks that it parses to these seeds. */
 static bool replace_seeds(struct plan *p)
 {
 	static struct config wanted;
 
 	wanted = p->config;
 	seed_lines_name(&p->before, &wanted);
-	seed_lines_replace(&p->sample_text, &p->before, &wanted,
-			   &p->config_text);
+	seed_lines_replace(&p->old_text, &p->before, &wanted, &p->config_text);
 	if (!parse_config(p, &p->config_text, &p->config) ||
-	    !keeps_plan(p, &wanted))
+	    !apply_and_check_dropins(p, &wanted))
 		return false;
 	if (!same_seeds(&p->config, &wanted))
-		return fail(p, p->config_path,
-			    "cannot change its [seeds]; edit them");
-	memcpy(p->config.seeds, wanted.seeds,
-	       sizeof wanted.seeds); /* their order */
+		return fail_with_reason(p, p->config_path,
+					"cannot change its [seeds]; edit them");
+	/* Restore the order in which the seeds were given. */
+	memcpy(p->config.seeds, wanted.seeds, sizeof wanted.seeds);
 	return true;
 }
 
-/* An edited configuration is kept, so it must describe the same network. */
-static bool check_existing(struct plan *p)
+/* Reads an existing configuration. Unless it is the unedited sample, it is
+ * kept, so it must describe the requested network. */
+static bool check_existing_config(struct plan *p)
 {
 	static struct config old;
 	const char *path = p->config_path;
 
 	if (!dropins_read(&p->dropins, path, &p->why))
 		return false;
-	buf_reset(&p->why); /* stray files */
-	p->new_config = is_absent(path);
+	buf_reset(&p->why); /* discard the warnings about ignored files */
+	p->new_config = is_file_missing(path);
 	if (p->new_config)
 		return true;
-	if (!read_file(p, path, CONFIG_FILE_MAX, &p->sample_text) ||
-	    !parse_config(p, &p->sample_text, &old))
+	if (!read_file(p, path, CONFIG_FILE_MAX, &p->old_text) ||
+	    !parse_config(p, &p->old_text, &old))
 		return false;
-	p->new_config = is_sample(&old);
+	p->new_config = is_sample_config(&old);
 	if (p->new_config)
 		return true;
 	if (!dropins_apply(&p->dropins, &old, &p->why))
 		return false;
-	buf_reset(&p->why); /* warnings */
+	buf_reset(&p->why); /* discard the drop-ins' warnings */
 	if (!list_has_all(old.peer.about.tags, p->options->tags))
-		return fail(p,
-			    dropins_find(&p->dropins, path, &p->sample_text,
-					 "peer.tags")
-				    .path,
-			    "already configured without these tags; edit "
-			    "[peer] tags there, and restart the daemon");
+		return fail_with_reason(
+			p,
+			dropins_find(&p->dropins, path, &p->old_text,
+				     "peer.tags")
+				.path,
+			"already configured without these tags; edit "
+			"[peer] tags there, and restart the daemon");
 	p->before = old;
 	if (p->options->update)
-		keep_ports(p);
+		keep_existing_ports(p);
 	p->new_seeds = !same_seeds(&old, &p->config);
 	if (p->new_seeds && !p->options->update)
-		return fail(p, path,
-			    "already configured with other seeds; add --update "
-			    "to change them, or move the file away");
+		return fail_with_reason(
+			p, path,
+			"already configured with other seeds; add --update "
+			"to change them, or move the file away");
 	if (*old.security.key_file != '/')
-		return fail(p, path,
-			    "already configured without an absolute [security] "
-			    "key_file; set one, or move the file away");
+		return fail_with_reason(
+			p, path,
+			"already configured without an absolute [security] "
+			"key_file; set one, or move the file away");
 	snprintf(p->key_path, PATH_MAX, "%s", old.security.key_file);
 	if (p->new_seeds)
 		return replace_seeds(p);
@@ -256,7 +266,7 @@ static bool parse_keys(struct plan *p, const char *text, size_t n)
 	unsigned line;
 
 	return keyring_parse(text, n, &p->keys, &line, &reason) == ERR_OK ||
-	       fail(p, p->key_path, reason);
+	       fail_with_reason(p, p->key_path, reason);
 }
 
 static bool generate_key(struct plan *p)
@@ -265,34 +275,36 @@ static bool generate_key(struct plan *p)
 	bool ok;
 
 	if (!p->new_config)
-		return fail(p, p->key_path,
-			    "the key of this configuration is missing; restore "
-			    "it with " PEER_COMMAND
-			    " join, or create one with " PEER_COMMAND
-			    " genkey");
+		return fail_with_reason(
+			p, p->key_path,
+			"the key of this configuration is missing; restore "
+			"it with " PEER_COMMAND
+			" join, or create one with " PEER_COMMAND " genkey");
 	keyring_generate(key);
 	ok = parse_keys(p, key, KEY_TEXT);
 	crypto_wipe(key, sizeof key);
 	return ok;
 }
 
-static bool choose_key(struct plan *p)
+static bool load_or_generate_key(struct plan *p)
 {
 	bool joins = p->options->join != NULL;
 	struct buf text = { 0 };
 	struct stat st;
 	bool ok;
 
-	p->new_key = is_absent(p->key_path);
+	p->new_key = is_file_missing(p->key_path);
 	if (p->options->update && p->new_config && !joins)
-		return fail(p, p->config_path,
-			    "no network is set up here; run " PEER_COMMAND
-			    " init --update on a machine that has one, "
-			    "as root if it has services");
+		return fail_with_reason(
+			p, p->config_path,
+			"no network is set up here; run " PEER_COMMAND
+			" init --update on a machine that has one, "
+			"as root if it has services");
 	if (p->new_seeds && p->new_key && !joins)
-		return fail(p, p->key_path,
-			    "is missing, and --update needs the key of the "
-			    "network");
+		return fail_with_reason(
+			p, p->key_path,
+			"is missing, and --update needs the key of the "
+			"network");
 	if (p->new_key)
 		return joins || generate_key(p);
 	ok = read_file(p, p->key_path, KEYRING_TEXT_MAX, &text) &&
@@ -301,34 +313,38 @@ static bool choose_key(struct plan *p)
 	if (!ok || !p->new_config || stat(p->key_path, &st) != 0)
 		return ok;
 	if (p->system && st.st_uid != p->uid)
-		return fail(p, p->key_path, "must belong to the user seedpeer");
+		return fail_with_reason(p, p->key_path,
+					"must belong to the user seedpeer");
 	return (st.st_mode & 077) == 0 ||
-	       fail(p, p->key_path, "must have mode 0600");
+	       fail_with_reason(p, p->key_path, "must have mode 0600");
 }
 
-/* --init replaces only a join file, and not one with the last copy of a key. */
+/* Checks that init may overwrite the file at join_path. It must be a join file,
+ * and must not hold the last copy of a network key. */
 static bool check_join_file(struct plan *p)
 {
 	const char *path = p->join_path;
 	struct buf text = { 0 };
 	bool ok;
 
-	if (!p->options->init || is_absent(path))
+	if (!p->options->init || is_file_missing(path))
 		return true;
 	ok = read_file(p, path, JOIN_FILE_MAX, &text) &&
 	     (strstr(text.data, JOIN_MAGIC) != NULL ||
-	      fail(p, path, "exists and is not a join file; move it away"));
+	      fail_with_reason(p, path,
+			       "exists and is not a join file; move it away"));
 	buf_free(&text);
 	if (ok && p->new_key)
-		return fail(p, path,
-			    "belongs to an existing network; use it "
-			    "with " PEER_COMMAND " join, or move it away");
+		return fail_with_reason(
+			p, path,
+			"belongs to an existing network; use it "
+			"with " PEER_COMMAND " join, or move it away");
 	return ok;
 }
 
 /* Chooses the state directory. Each -c file gets its own, because networks that
  * shared a journal would deliver each other's messages. */
-static void choose_state(const struct plan *p, char state[PATH_MAX])
+static void choose_state_dir(const struct plan *p, char state[PATH_MAX])
 {
 	struct hash hash = hash_of(p->config_path, strlen(p->config_path));
 	size_t n;
@@ -355,8 +371,10 @@ static bool format_config(struct plan *p)
 		c->peer.listen);
 	if (*p->options->tags != '\0')
 		buf_fmt(b, "tags = %s\n", p->options->tags);
-	choose_state(p, state);
-	if (p->system) /* the units pass the state directories */
+	choose_state_dir(p, state);
+	/* The systemd units supply the state directories, so their file names
+	 * none. */
+	if (p->system)
 		buf_str(b, "\n[control]\ndirectory = " SERVICE_SOCKETS "\n");
 	else
 		buf_fmt(b,
@@ -368,14 +386,16 @@ static bool format_config(struct plan *p)
 	wanted = *c;
 	return parse_config(p, b, c) &&
 	       (strcmp(c->security.key_file, p->key_path) == 0 ||
-		fail(p, p->key_path, "not a valid path in a configuration")) &&
-	       keeps_plan(p, &wanted);
+		fail_with_reason(p, p->key_path,
+				 "not a valid path in a configuration")) &&
+	       apply_and_check_dropins(p, &wanted);
 }
 
 bool prepare_plan(struct plan *p)
 {
-	return choose_paths(p) && read_network(p) && check_existing(p) &&
-	       choose_key(p) && check_join_file(p) && hosts_plan(p) &&
+	return choose_paths(p) && read_seeds_and_keys(p) &&
+	       check_existing_config(p) && load_or_generate_key(p) &&
+	       check_join_file(p) && hosts_plan(p) &&
 	       (p->options->join == NULL || key_check(p)) &&
 	       (!p->new_config || format_config(p));
 }

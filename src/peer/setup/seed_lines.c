@@ -26,7 +26,8 @@ void seed_lines_name(const struct config *old, struct config *wanted)
 		}
 }
 
-static unsigned line_of(const struct buf *text, const struct config_seed *s)
+static unsigned seed_line_number(const struct buf *text,
+				 const struct config_seed *s)
 {
 	char setting[CONFIG_SETTING_MAX];
 
@@ -34,9 +35,10 @@ static unsigned line_of(const struct buf *text, const struct config_seed *s)
 	return config_line_of(text->data, text->len, setting);
 }
 
-/* Returns the seed on that line, or NULL. */
-static const struct config_seed *seed_at(const unsigned *lines,
-					 const struct config *c, unsigned line)
+/* Returns the seed that is defined on `line`, or NULL. lines[i] is the line
+ * number of seed i. */
+static const struct config_seed *
+seed_on_line(const unsigned *lines, const struct config *c, unsigned line)
 {
 	for (size_t i = 0; i < c->seed_count; i++)
 		if (lines[i] == line)
@@ -67,13 +69,13 @@ void seed_lines_replace(const struct buf *text, const struct config *old,
 	unsigned lines[CONFIG_SEEDS_MAX], last = 0, number = 1;
 
 	for (size_t i = 0; i < old->seed_count; i++) {
-		lines[i] = line_of(text, &old->seeds[i]);
+		lines[i] = seed_line_number(text, &old->seeds[i]);
 		last = lines[i] > last ? lines[i] : last;
 	}
 	for (size_t at = 0, n; at < text->len; at += n, number++) {
 		const char *line = text->data + at;
 		const char *end = memchr(line, '\n', text->len - at);
-		const struct config_seed *s = seed_at(lines, old, number);
+		const struct config_seed *s = seed_on_line(lines, old, number);
 
 		n = end != NULL ? (size_t)(end - line) + 1 : text->len - at;
 		if (s == NULL || config_has_seed(wanted, s))

@@ -4,11 +4,11 @@
 
 #include "config/config.h"
 
-/* Names the seeds of `wanted`. One that `old` has keeps its name, and so its
- * unit and its saved list. */
+/* Gives each seed of `wanted` a name. A seed that is also in `old` keeps its
+ * name, and thus its systemd unit and its saved peer list. */
 void seed_lines_name(const struct config *old, struct config *wanted);
-/* Appends the text of `old`, with the seeds of `wanted`. All other lines stay
- * as they are. */
+/* Copies `text`, the file from which `old` was read, to *out, with its seeds
+ * replaced by those of `wanted`. All other lines stay unchanged. */
 void seed_lines_replace(const struct buf *text, const struct config *old,
 			const struct config *wanted, struct buf *out);
 

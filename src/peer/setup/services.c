@@ -22,7 +22,7 @@
 #define SHOW_MS 30000
 #define RELOAD_MS 5000
 
-static bool run(char *const *argv)
+static bool run_program(char *const *argv)
 {
 	int status;
 	pid_t pid;
@@ -32,9 +32,10 @@ static bool run(char *const *argv)
 	       waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-/* Units have the same prefix as the programs. */
-static void name_unit(const struct plan *p, const char *program,
-		      const char *instance, char unit[UNIT_MAX])
+/* Formats the name of a systemd unit. It has the same prefix as this program,
+ * such as "seedpeer-". */
+static void format_unit_name(const struct plan *p, const char *program,
+			     const char *instance, char unit[UNIT_MAX])
 {
 	snprintf(unit, UNIT_MAX, "%.255s%s@%.64s.service", path_name(p->stem),
 		 program, instance);
@@ -53,11 +54,12 @@ bool services_find(struct plan *p)
 		    access("/run/systemd/system", F_OK) == 0;
 	if (!p->system)
 		return true;
-	name_unit(p, "peer", "", unit);
+	format_unit_name(p, "peer", "", unit);
 	user = getpwnam("seedpeer");
 	if (user == NULL ||
-	    !run((char *[]){ "sh", "-c", "systemctl cat -- \"$0\" >/dev/null",
-			     unit, NULL })) {
+	    !run_program((char *[]){ "sh", "-c",
+				     "systemctl cat -- \"$0\" >/dev/null", unit,
+				     NULL })) {
 		buf_fmt(&p->why,
 			"%s or its user is missing; install the package, or "
 			"use -c FILE for a setup without services",
@@ -70,7 +72,7 @@ bool services_find(struct plan *p)
 }
 
 /* Returns how long ago the unit's process was started, or INT64_MAX. */
-static int64_t age_ms(char *unit)
+static int64_t unit_uptime_ms(char *unit)
 {
 	char *argv[] = {
 		"systemctl", "show",
@@ -96,7 +98,7 @@ static int64_t age_ms(char *unit)
 
 /* Returns whether the file changed in the last `ms`. A time in the future does
  * not count, because it comes from a wrong clock. */
-static bool is_written_within(const char *path, int64_t ms)
+static bool was_modified_within(const char *path, int64_t ms)
 {
 	struct stat st;
 	int64_t ago_ms;
@@ -110,7 +112,7 @@ static bool is_written_within(const char *path, int64_t ms)
 
 /* Returns the systemctl verb that makes the unit use the current files. Each
  * also starts a stopped unit. New seeds need only a reload. */
-static char *verb_for(const struct plan *p, char *unit)
+static char *choose_systemctl_verb(const struct plan *p, char *unit)
 {
 	int64_t ms;
 
@@ -118,22 +120,23 @@ static char *verb_for(const struct plan *p, char *unit)
 		return "restart";
 	if (p->new_seeds)
 		return "reload-or-restart";
-	ms = age_ms(unit);
+	ms = unit_uptime_ms(unit);
 	for (size_t i = 0; i < p->dropins.count; i++)
-		if (is_written_within(p->dropins.paths[i].data, ms))
+		if (was_modified_within(p->dropins.paths[i].data, ms))
 			return "restart";
-	return is_written_within(p->config_path, ms) ||
-			       is_written_within(p->key_path, ms)
+	return was_modified_within(p->config_path, ms) ||
+			       was_modified_within(p->key_path, ms)
 		       ? "restart"
 		       : "start";
 }
 
-static bool start(struct plan *p, char *unit)
+static bool enable_and_start_unit(struct plan *p, char *unit)
 {
-	char *verb = verb_for(p, unit);
+	char *verb = choose_systemctl_verb(p, unit);
 
-	if (!run((char *[]){ "systemctl", "--quiet", "enable", unit, NULL }) ||
-	    !run((char *[]){ "systemctl", verb, unit, NULL })) {
+	if (!run_program((char *[]){ "systemctl", "--quiet", "enable", unit,
+				     NULL }) ||
+	    !run_program((char *[]){ "systemctl", verb, unit, NULL })) {
 		buf_fmt(&p->why, "cannot start %s; see journalctl -u %s", unit,
 			unit);
 		return false;
@@ -142,8 +145,9 @@ static bool start(struct plan *p, char *unit)
 	return true;
 }
 
-/* Starts the enabled peer instances, which own the port and the state, or else
- * peer@any. --update enables none on a machine that has only a seed. */
+/* Starts the peer units that are already enabled, because they own the port and
+ * the state; if there are none, starts peer@any. --update enables no peer on a
+ * machine that has only a seed. */
 static bool start_peers(struct plan *p)
 {
 	char pattern[sizeof SERVICE_ENABLED + UNIT_MAX];
@@ -151,18 +155,18 @@ static bool start_peers(struct plan *p)
 	glob_t found = { 0 };
 	bool ok = true;
 
-	name_unit(p, "peer", "*", unit);
+	format_unit_name(p, "peer", "*", unit);
 	snprintf(pattern, sizeof pattern, SERVICE_ENABLED "%s", unit);
 	if (glob(pattern, 0, NULL, &found) != 0 && p->options->update &&
 	    !p->new_config) {
-		(void)run((char *[]){ "systemctl", "try-reload-or-restart",
-				      unit, NULL });
+		(void)run_program((char *[]){
+			"systemctl", "try-reload-or-restart", unit, NULL });
 	} else if (found.gl_pathc == 0) {
-		name_unit(p, "peer", "any", unit);
-		ok = start(p, unit);
+		format_unit_name(p, "peer", "any", unit);
+		ok = enable_and_start_unit(p, unit);
 	}
 	for (size_t i = 0; i < found.gl_pathc && ok; i++)
-		ok = start(p, path_name(found.gl_pathv[i]));
+		ok = enable_and_start_unit(p, path_name(found.gl_pathv[i]));
 	globfree(&found);
 	return ok;
 }
@@ -173,13 +177,14 @@ bool services_has(const struct plan *p, const struct config_seed *seed)
 	char unit[UNIT_MAX];
 	struct stat st;
 
-	name_unit(p, "seed", seed->name, unit);
+	format_unit_name(p, "seed", seed->name, unit);
 	snprintf(path, sizeof path, SERVICE_ENABLED "%s", unit);
 	return p->system && lstat(path, &st) == 0;
 }
 
-/* Also stops an enabled unit whose seed is not known to be local: the name of a
- * retired host may no longer resolve, even on that host. */
+/* Also stops a removed seed that is not known to be local, if its unit is
+ * enabled: the name of a retired host may no longer resolve, even on that
+ * host. */
 bool services_stop_dropped(struct plan *p)
 {
 	char unit[UNIT_MAX];
@@ -187,12 +192,12 @@ bool services_stop_dropped(struct plan *p)
 	for (size_t i = 0; i < p->before.seed_count; i++) {
 		const struct config_seed *s = &p->before.seeds[i];
 
-		name_unit(p, "seed", s->name, unit);
+		format_unit_name(p, "seed", s->name, unit);
 		if (config_has_seed(&p->config, s) ||
 		    (!p->dropped[i] && !services_has(p, s)))
 			continue;
-		if (!run((char *[]){ "systemctl", "--quiet", "disable", "--now",
-				     unit, NULL })) {
+		if (!run_program((char *[]){ "systemctl", "--quiet", "disable",
+					     "--now", unit, NULL })) {
 			buf_fmt(&p->why, "cannot stop %s; see journalctl -u %s",
 				unit, unit);
 			return false;
@@ -209,21 +214,23 @@ bool services_start(struct plan *p)
 
 	for (size_t i = 0; i < p->config.seed_count; i++) {
 		may_be_relayed &= !p->local[i];
-		name_unit(p, "seed", p->config.seeds[i].name, unit);
-		if (p->local[i] && !start(p, unit))
+		format_unit_name(p, "seed", p->config.seeds[i].name, unit);
+		if (p->local[i] && !enable_and_start_unit(p, unit))
 			return false;
 	}
 	if (!start_peers(p))
 		return false;
-	/* Wait for the table: behind NAT, the doctor would not wait enough. */
+	/* Listing the values blocks until the daemon has received them. Behind
+	 * NAT, joining takes longer than the doctor would wait. */
 	if (may_be_relayed) {
 		puts("Waiting for the network");
-		(void)run((char *[]){ "/proc/self/exe", "-c", p->config_path,
-				      "values", "seedpeer.none", NULL });
+		(void)run_program((char *[]){ "/proc/self/exe", "-c",
+					      p->config_path, "values",
+					      "seedpeer.none", NULL });
 	}
 	putchar('\n');
-	if (run((char *[]){ "/proc/self/exe", "-c", p->config_path, "--doctor",
-			    NULL }))
+	if (run_program((char *[]){ "/proc/self/exe", "-c", p->config_path,
+				    "--doctor", NULL }))
 		puts("The doctor found no problems.");
 	else
 		puts("The doctor found problems. A seed is unreachable until "
@@ -243,8 +250,10 @@ static void print_command(const struct plan *p, const char *program,
 	buf_free(&line);
 }
 
-/* Returns whether the running peer answers the command with that text. */
-static bool tell_peer(struct plan *p, char *command, const char *expected)
+/* Sends `command` to the running peer. Returns whether it succeeded, and its
+ * output contains `expected`. */
+static bool send_peer_command(struct plan *p, char *command,
+			      const char *expected)
 {
 	char *argv[] = { "/proc/self/exe", "-c",    p->config_path,
 			 "--to",           command, NULL };
@@ -267,16 +276,16 @@ void services_load_key(struct plan *p)
 	struct key_id_text id = key_id_text(&p->keys.v[0].id);
 
 	while (!p->peer_has_key && clock_ms() < deadline_ms &&
-	       tell_peer(p, "reload", ""))
-		p->peer_has_key = tell_peer(p, "key-status", id.s);
+	       send_peer_command(p, "reload", ""))
+		p->peer_has_key = send_peer_command(p, "key-status", id.s);
 }
 
-static void print_update(struct plan *p)
+static void reload_and_print_steps(struct plan *p)
 {
 	bool same_key = !p->replaces_key && !p->new_key;
 	const char *verb = same_key ? "Send SIGHUP to" : "Restart";
 
-	if ((same_key || p->peer_has_key) && tell_peer(p, "reload", ""))
+	if ((same_key || p->peer_has_key) && send_peer_command(p, "reload", ""))
 		printf("\nReloaded the peer. %s any other daemons.\n", verb);
 	else
 		printf("\nNo services were changed. %s the %sdaemons.\n", verb,
@@ -299,7 +308,7 @@ static void print_update(struct plan *p)
 void services_print_commands(struct plan *p)
 {
 	if (p->options->update && !p->new_config) {
-		print_update(p);
+		reload_and_print_steps(p);
 		return;
 	}
 	puts("\nNo services were started. Start and check the daemons with:");

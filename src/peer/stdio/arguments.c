@@ -6,8 +6,8 @@
 #include <errno.h>
 #include <string.h>
 
-static int too_long(const char *what, const char *more, size_t n,
-		    uint64_t bytes_max)
+static int report_too_long(const char *what, const char *more, size_t n,
+			   uint64_t bytes_max)
 {
 	complain("peer: %s is %zu bytes%s, at most %llu are allowed ([gossip] "
 		 "max_data): nothing sent\n",
@@ -27,7 +27,8 @@ static int read_file(struct given *g, const char *path, uint64_t bytes_max)
 	g->is_file = true;
 	g->count = 1;
 	if (g->file.len > bytes_max)
-		return too_long(path, " or more", g->file.len, bytes_max);
+		return report_too_long(path, " or more", g->file.len,
+				       bytes_max);
 	return EXIT_DONE;
 }
 
@@ -41,7 +42,8 @@ int given_read(struct given *g, const struct options *o)
 		return read_file(g, o->file, bytes_max);
 	for (size_t i = 0; i < g->count; i++)
 		if (strlen(g->arguments[i]) > bytes_max)
-			return too_long("a message", "",
-					strlen(g->arguments[i]), bytes_max);
+			return report_too_long("a message", "",
+					       strlen(g->arguments[i]),
+					       bytes_max);
 	return EXIT_DONE;
 }

@@ -1,5 +1,5 @@
-/* The messages that --send takes from its arguments or a file instead of stdin.
- * Main thread, before the peer exists. */
+/* Reads the messages that --send takes from its arguments or a file instead of
+ * stdin. The main thread does this before the peer starts. */
 #ifndef PEER_STDIO_ARGUMENTS_H
 #define PEER_STDIO_ARGUMENTS_H
 
@@ -10,9 +10,12 @@
 
 struct given {
 	char *const *arguments;
-	size_t count;    /* of messages; 0: stdin has them */
-	struct buf file; /* kept until the process ends */
-	bool is_file; /* the only message is `file`, else they are arguments */
+	/* The number of messages, or 0 if they come from stdin. */
+	size_t count;
+	struct buf file; /* The content of --file. It is never freed. */
+	/* `file` is the only message. Otherwise the messages are in
+	 * `arguments`. */
+	bool is_file;
 };
 
 /* Reads and checks all messages, so that none is published if one is invalid.

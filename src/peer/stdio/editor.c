@@ -20,30 +20,35 @@
 static const struct {
 	const char *sequence, *keys;
 } special_keys[] = {
-	{ "A", "\020" },     { "B", "\016" },     /* up, down */
-	{ "C", "\006" },     { "D", "\002" },     /* right, left */
-	{ "1;5C", "\033f" }, { "1;5D", "\033b" }, /* with Ctrl: by words */
-	{ "1;3C", "\033f" }, { "1;3D", "\033b" }, /* with Alt */
-	{ "H", "\001" },     { "F", "\005" },     /* Home, End: xterm */
-	{ "1~", "\001" },    { "4~", "\005" },    /* tmux, Linux console */
-	{ "7~", "\001" },    { "8~", "\005" },    /* rxvt */
-	{ "3~", "\033[3~" },                      /* Delete */
+	{ "A", "\020" },     { "B", "\016" },     /* up and down arrows */
+	{ "C", "\006" },     { "D", "\002" },     /* right and left arrows */
+	{ "1;5C", "\033f" }, { "1;5D", "\033b" }, /* Ctrl+arrow: by word */
+	{ "1;3C", "\033f" }, { "1;3D", "\033b" }, /* Alt+arrow: by word */
+	{ "H", "\001" },     { "F", "\005" },     /* Home, End in xterm */
+	{ "1~", "\001" },    { "4~", "\005" },    /* Home, End: tmux, Linux */
+	{ "7~", "\001" },    { "8~", "\005" },    /* Home, End in rxvt */
+	{ "3~", "\033[3~" },                      /* the Delete key */
 };
 
 struct editor {
 	struct editor_options options;
 	FILE *in, *out;
 	EditLine *line;
-	HistoryW *history;     /* wide: history_init clashes with ours */
-	struct buf text;       /* of the last line */
-	mbstate_t half;        /* an incomplete character */
-	const char *pending;   /* keys that libedit has yet to read */
-	char alt[3];           /* ESC and the key after it */
-	unsigned columns;      /* of the window */
-	locale_t utf8, before; /* of this thread */
+	/* We use libedit's wide-character history, because its history_init
+	 * clashes with our function of that name. */
+	HistoryW *history;
+	struct buf text;     /* the last entered line, in UTF-8 */
+	mbstate_t half;      /* state of a partly read UTF-8 character */
+	const char *pending; /* keys that libedit has yet to read */
+	/* An Alt combination for libedit: ESC, the key, and a NUL. */
+	char alt[3];
+	unsigned columns; /* the width of the terminal window */
+	/* This thread's locale while the editor is open, and the one to
+	 * restore. */
+	locale_t utf8, before;
 };
 
-static unsigned columns_of(const struct editor *e)
+static unsigned terminal_width(const struct editor *e)
 {
 	struct winsize size;
 
@@ -51,7 +56,7 @@ static unsigned columns_of(const struct editor *e)
 								: 0;
 }
 
-static struct editor *owner(EditLine *line)
+static struct editor *editor_from_editline(EditLine *line)
 {
 	void *e = NULL;
 
@@ -59,9 +64,9 @@ static struct editor *owner(EditLine *line)
 	return e;
 }
 
-static char *prompt(EditLine *line)
+static char *get_prompt(EditLine *line)
 {
-	return (char *)(uintptr_t)owner(line)->options.prompt;
+	return (char *)(uintptr_t)editor_from_editline(line)->options.prompt;
 }
 
 /* Reads the rest of an escape sequence; returns the keys it stands for. */
@@ -105,7 +110,7 @@ static int next_byte(struct editor *e)
 /* Reads a character for libedit. Returns 1, or 0 at the end of input. */
 static int next_char(EditLine *line, wchar_t *out)
 {
-	struct editor *e = owner(line);
+	struct editor *e = editor_from_editline(line);
 	int byte;
 
 	while ((byte = next_byte(e)) >= 0) {
@@ -114,7 +119,7 @@ static int next_char(EditLine *line, wchar_t *out)
 
 		if (n <= 1)
 			return 1;
-		if (n == (size_t)-1) { /* no UTF-8: shown as unknown */
+		if (n == (size_t)-1) { /* invalid UTF-8 becomes U+FFFD */
 			memset(&e->half, 0, sizeof e->half);
 			*out = 0xfffd;
 			return 1;
@@ -140,7 +145,7 @@ static const char *find_command(const struct prompt_command *table,
 }
 
 /* Handles Tab: completes the command name, or inserts a tab after it. */
-static unsigned char complete(EditLine *line, int key)
+static unsigned char complete_command(EditLine *line, int key)
 {
 	const LineInfo *l = el_line(line);
 	size_t n = (size_t)(l->cursor - l->buffer);
@@ -149,7 +154,8 @@ static unsigned char complete(EditLine *line, int key)
 	(void)key;
 	if (memchr(l->buffer, ' ', n) != NULL)
 		return el_insertstr(line, "\t") == 0 ? CC_REFRESH : CC_ERROR;
-	name = find_command(owner(line)->options.commands, l->buffer, n);
+	name = find_command(editor_from_editline(line)->options.commands,
+			    l->buffer, n);
 	if (n == 0 || name == NULL ||
 	    (name[n] != '\0' && el_insertstr(line, name + n) != 0) ||
 	    el_insertstr(line, " ") != 0)
@@ -157,7 +163,7 @@ static unsigned char complete(EditLine *line, int key)
 	return CC_REFRESH;
 }
 
-static ssize_t print(void *ctx, const char *text, size_t n)
+static ssize_t write_editor_output(void *ctx, const char *text, size_t n)
 {
 	const struct editor *e = ctx;
 
@@ -165,9 +171,9 @@ static ssize_t print(void *ctx, const char *text, size_t n)
 	return (ssize_t)n;
 }
 
-static bool set_up(struct editor *e)
+static bool init_libedit(struct editor *e)
 {
-	cookie_io_functions_t how = { .write = print };
+	cookie_io_functions_t how = { .write = write_editor_output };
 	const struct editor_options *o = &e->options;
 	HistEventW event;
 
@@ -183,16 +189,16 @@ static bool set_up(struct editor *e)
 	history_w(e->history, &event, H_SETSIZE, KEPT_LINES);
 	history_w(e->history, &event, H_SETUNIQUE, 1);
 	el_set(e->line, EL_CLIENTDATA, e);
-	el_set(e->line, EL_PROMPT, prompt);
+	el_set(e->line, EL_PROMPT, get_prompt);
 	el_set(e->line, EL_EDITOR, "emacs");
 	el_wset(e->line, EL_HIST, history_w, e->history);
 	el_set(e->line, EL_GETCFN, next_char);
 	el_wset(e->line, EL_ADDFN, L"complete", L"complete a command",
-		complete);
+		complete_command);
 	el_set(e->line, EL_BIND, "^I", "complete", NULL);
 	el_set(e->line, EL_BIND, "^R", "em-inc-search-prev", NULL);
 	el_set(e->line, EL_BIND, "\033[3~", "ed-delete-next-char", NULL);
-	e->columns = columns_of(e);
+	e->columns = terminal_width(e);
 	return true;
 }
 
@@ -213,7 +219,7 @@ struct editor *editor_open(const struct editor_options *o)
 	e->utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
 	if (e->utf8 != (locale_t)0)
 		e->before = uselocale(e->utf8);
-	if (e->utf8 != (locale_t)0 && set_up(e))
+	if (e->utf8 != (locale_t)0 && init_libedit(e))
 		return e;
 	editor_close(e);
 	return NULL;
@@ -247,15 +253,17 @@ const char *editor_line(struct editor *e, size_t *n)
 }
 
 /* Returns the columns that the prompt and the typed line occupy up to `end`. */
-static size_t width_until(struct editor *e, const wchar_t *end)
+static size_t display_width_until(struct editor *e, const wchar_t *end)
 {
 	size_t width = strlen(e->options.prompt);
 
 	for (const wchar_t *c = el_wline(e->line)->buffer; c < end; c++) {
 		int n = wcwidth(*c);
 
+		/* A double-width character does not fit into the last column,
+		 * and wraps early. */
 		if (n == 2 && e->columns > 0 && (width + 1) % e->columns == 0)
-			width++; /* it does not fit into the last column */
+			width++;
 		width += n < 0 ? 1 : (size_t)n;
 	}
 	return width;
@@ -263,12 +271,12 @@ static size_t width_until(struct editor *e, const wchar_t *end)
 
 /* Follows a change of the window's width. A line that was or is now wrapped is
  * printed again, because terminals rewrap in different ways. */
-static void follow_window(struct editor *e)
+static void handle_window_resize(struct editor *e)
 {
-	size_t shown = width_until(e, el_wline(e->line)->lastchar);
+	size_t shown = display_width_until(e, el_wline(e->line)->lastchar);
 	unsigned before = e->columns;
 
-	e->columns = columns_of(e);
+	e->columns = terminal_width(e);
 	if (e->columns == before)
 		return;
 	el_resize(e->line);
@@ -282,19 +290,21 @@ void editor_look(struct editor *e)
 {
 	struct termios how;
 
-	follow_window(e);
+	handle_window_resize(e);
 	/* Restore raw mode, which a shell turns off when it stops a job. */
 	if (tcgetattr(e->options.in_fd, &how) != 0 ||
 	    (how.c_lflag & ICANON) == 0)
 		return;
-	el_set(e->line, EL_PREP_TERM, 0); /* libedit assumes it is on */
+	/* libedit believes that raw mode is still on, so turn it off before
+	 * turning it on. */
+	el_set(e->line, EL_PREP_TERM, 0);
 	el_set(e->line, EL_PREP_TERM, 1);
 	el_set(e->line, EL_REFRESH);
 }
 
 void editor_print_above(struct editor *e, const char *lines)
 {
-	size_t before = width_until(e, el_wline(e->line)->cursor);
+	size_t before = display_width_until(e, el_wline(e->line)->cursor);
 
 	/* Erase the typed line first, which may have wrapped. */
 	if (e->columns > 0 && before >= e->columns)

@@ -10,9 +10,10 @@
 struct editor;
 
 struct editor_options {
-	int in_fd, out_fd; /* both are a terminal */
+	int in_fd, out_fd; /* both must be terminals */
 	const char *prompt;
-	const struct prompt_command *commands; /* to complete */
+	/* The commands that Tab completes. */
+	const struct prompt_command *commands;
 	/* Waits for the next typed byte; returns -1 at the end of input. */
 	int (*next)(void *ctx);
 	/* Prints text. It must return even if the terminal accepts no
@@ -27,9 +28,10 @@ struct editor *editor_open(const struct editor_options *o);
  * until the next call, or NULL at the end of input or Ctrl-D. */
 const char *editor_line(struct editor *e, size_t *n);
 /* Redraws the line if the window was resized, or if another program has changed
- * the terminal's mode. Call it from within `next`. */
+ * the terminal's mode. Call it only from the callback editor_options.next. */
 void editor_look(struct editor *e);
-/* Inside of `next`: prints whole lines, and redraws the typed line below. */
+/* Prints whole lines, and redraws the line being typed below them. Call it only
+ * from the callback editor_options.next. */
 void editor_print_above(struct editor *e, const char *lines);
 void editor_close(struct editor *e);
 

@@ -1,4 +1,5 @@
-/* The idle timeout of `--receive --wait`. Main thread. */
+/* Ends `receive --wait` once no message has come for that long. Only the main
+ * thread calls these functions. */
 #ifndef PEER_STDIO_IDLE_H
 #define PEER_STDIO_IDLE_H
 
@@ -6,18 +7,22 @@
 
 enum idle_verdict {
 	IDLE_DONE,
-	IDLE_EXTEND,  /* history is arriving, and may hold a matching message */
-	IDLE_CUT_OFF, /* it has stalled, or the neighbors were lost */
-	IDLE_ALONE,   /* it has had no message, and has no neighbor */
-	IDLE_TOO_FEW  /* for --count */
+	/* Keep waiting: older messages are still arriving, and one may
+	 * match. */
+	IDLE_EXTEND,
+	/* Fetching older messages has stalled, or all neighbors were lost. */
+	IDLE_CUT_OFF,
+	IDLE_ALONE, /* The peer has received no message, and has no neighbor. */
+	IDLE_TOO_FEW /* Fewer messages have arrived than --count asks for. */
 };
 
-/* Decides what the timeout means. Pure. */
+/* Decides what to do when the idle timeout has expired. Has no side effects. */
 enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
 			     bool stalled, bool counts);
 /* Returns the milliseconds until the timeout, or -1 for none, as for poll. */
 int idle_wait(const struct peer *p);
-/* Acts on the verdict once the timeout has passed. */
+/* If the idle timeout has expired, extends it or ends the peer with the
+ * appropriate exit status. */
 void idle_look(struct peer *p);
 
 #endif

@@ -12,16 +12,18 @@ void notices_open(struct notices *q)
 	q->open = pipe2(q->fds, O_CLOEXEC | O_NONBLOCK) == 0;
 }
 
-/* Frees the line. It is shorter than PIPE_BUF, so it is never split. */
-static void post(const struct notices *q, struct buf *line)
+/* Writes the line to the pipe, and frees it. It is shorter than PIPE_BUF, so
+ * the write is atomic. */
+static void queue_line(const struct notices *q, struct buf *line)
 {
 	if (!line->failed)
 		(void)!write(q->fds[1], line->data, line->len);
 	buf_free(line);
 }
 
-/* A failed dial is reported to the seeds too, but it proves little: the peer
- * may be out of reach from here, or its death may be announced already. */
+/* A failed dial is not shown, although the seeds are told of it. It proves
+ * little: the peer may only be unreachable from here, or its death may be known
+ * already. */
 void notices_post(const struct notices *q, const struct news *n)
 {
 	struct buf line = { 0 };
@@ -31,10 +33,10 @@ void notices_post(const struct notices *q, const struct news *n)
 	report_time(&line, clock_wall_ms());
 	buf_fmt(&line, "  peer %s seems dead (%s); reporting it to the seeds\n",
 		addr_text(&n->who.addr).s, n->how);
-	post(q, &line);
+	queue_line(q, &line);
 }
 
-static void put_cause(struct buf *b, const struct join_news *n)
+static void append_join_failure(struct buf *b, const struct join_news *n)
 {
 	const struct config_seed *s = &n->seed;
 
@@ -60,7 +62,8 @@ static void put_cause(struct buf *b, const struct join_news *n)
 				: "is in another network");
 }
 
-static const char *remedy(enum join_verdict v, const struct config *c)
+static const char *join_failure_advice(enum join_verdict v,
+				       const struct config *c)
 {
 	if (v == JOIN_NO_ANSWER)
 		return "this peer keeps trying; start a seed, or correct "
@@ -96,12 +99,12 @@ void notices_post_join(const struct notices *q, const struct join_news *n,
 		buf_fmt(&line, "joined: seed %s lists this peer\n",
 			n->seed.name);
 	} else {
-		put_cause(&line, n);
+		append_join_failure(&line, n);
 		buf_fmt(&line, "\n          %s in %.1024s\n",
-			remedy(n->verdict, c),
+			join_failure_advice(n->verdict, c),
 			path != NULL ? path : "config.ini");
 	}
-	post(q, &line);
+	queue_line(q, &line);
 }
 
 int notices_fd(const struct notices *q)

@@ -7,16 +7,19 @@
 #include "engine/member/member.h"
 
 struct notices {
-	bool open; /* otherwise all functions do nothing */
+	bool open; /* if false, the pipe is closed, and lines are dropped */
 	int fds[2];
 };
 
-/* Stays closed if there are no descriptors. */
+/* Creates the pipe. If that fails, q->open is false, and the other functions do
+ * nothing. */
 void notices_open(struct notices *q);
-/* Posts a line if a neighbor has died; drops it if the pipe is full. */
+/* Queues a line for the prompt if `n` reports a dead neighbor. Drops it if the
+ * pipe is full. */
 void notices_post(const struct notices *q, const struct news *n);
-/* Posts the cause, and what to change in the file at `path`, if there is one.
- */
+/* Queues a line for the prompt that says that the peer has joined, or why it
+ * cannot, and what to change in the configuration file `path` (which may be
+ * NULL). */
 void notices_post_join(const struct notices *q, const struct join_news *n,
 		       const struct config *c, const char *path);
 /* Returns the descriptor that is readable while lines wait, or -1. */

@@ -13,7 +13,8 @@
 void commands_predict(const struct config *c, const char *config_path,
 		      bool absolute_only, struct buf *lines)
 {
-	/* ExecReload=, which sets MAINPID, has the service's environment. */
+	/* If MAINPID is set, this runs as the service's ExecReload= command,
+	 * and so has the service's environment. */
 	bool outside = places_is_system(config_path) && !getenv("MAINPID");
 	struct launcher l = { .same_user = service_user_is_current() };
 	struct buf path = { 0 };
@@ -23,7 +24,8 @@ void commands_predict(const struct config *c, const char *config_path,
 		l.path = buf_text(&path);
 		l.directories = ".:/";
 	}
-	/* A leading ~ has become the caller's home, not the service's. */
+	/* Outside the service, a leading ~ was expanded to the caller's home
+	 * directory, which is not the service's. */
 	commands_check(c, &l, outside ? getenv("HOME") : NULL, lines);
 	buf_free(&path);
 }

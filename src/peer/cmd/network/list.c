@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* One for each seed. */
+/* The request to one seed, and the thread that sends it. */
 struct question {
 	const struct config *config;
 	const struct config_seed *seed;
@@ -17,7 +17,7 @@ struct question {
 	bool started;
 };
 
-static void *ask(void *arg)
+static void *request_peer_list(void *arg)
 {
 	const struct question *q = arg;
 	struct seed_answer *a = q->answer;
@@ -44,14 +44,14 @@ void list_ask_seeds(const struct config *c, const struct greeting *g,
 					  .seed = &c->seeds[i],
 					  .as = { .greeting = g, .from = from },
 					  .answer = &v[i] };
-		q[i].started = thread_start(&q[i].thread, ask, &q[i], "list") ==
-			       ERR_OK;
+		q[i].started = thread_start(&q[i].thread, request_peer_list,
+					    &q[i], "list") == ERR_OK;
 	}
 	for (size_t i = 0; i < c->seed_count; i++) {
 		if (q[i].started)
 			thread_join(q[i].thread);
 		else
-			ask(&q[i]);
+			request_peer_list(&q[i]);
 	}
 }
 

@@ -1,4 +1,5 @@
-/* --list: asks each seed for its list. It needs no peer. */
+/* Implements --list, which asks each seed for its peer list without joining the
+ * network. */
 #ifndef PEER_CMD_LIST_H
 #define PEER_CMD_LIST_H
 
@@ -9,9 +10,11 @@
 /* One seed's reply to Get Peer List. */
 struct seed_answer {
 	enum err e;
-	int error;            /* errno of ERR_SYSTEM */
-	struct addr who;      /* last tried; none: the name is unknown */
-	struct message reply; /* with ERR_OK; the caller clears it */
+	int error; /* the errno, if `e` is ERR_SYSTEM */
+	/* The last address tried; zero if the seed's name did not resolve. */
+	struct addr who;
+	/* Valid if `e` is ERR_OK. The caller frees it with message_clear. */
+	struct message reply;
 };
 
 /* Asks all seeds of c in parallel, so that silent ones share one timeout. v has

@@ -6,7 +6,7 @@
 #include "wire/machine.h"
 
 /* Warns, once per command, that --all has no machine to look for. */
-static void warn_if_none(struct bytes records)
+static void warn_if_no_machines(struct bytes records)
 {
 	static bool warned;
 	struct member_record first;
@@ -39,11 +39,12 @@ int machines_fetch(const struct options *o, struct buf *records)
 		linked = value_client_link(c)->has_neighbor;
 	}
 	value_client_free(c);
-	/* A daemon that was starting knows its distance only now. */
+	/* A daemon that was still starting has measured its round-trip time
+	 * only by now. Fetch that again, because our timeouts depend on it. */
 	if (needed && r.status == VALUE_OK && !linked)
 		(void)attach_probe(profile, &(struct attach){ 0 });
 	if (o->all && r.status == VALUE_OK)
-		warn_if_none(bytes_of(records));
+		warn_if_no_machines(bytes_of(records));
 	if (!needed || r.status == VALUE_OK)
 		return EXIT_DONE;
 	complain("peer: cannot read the known machines: %s\n", r.reason);

@@ -1,4 +1,5 @@
-/* --map: the links of the network, for Graphviz or as JSON. */
+/* Implements --map, which prints the links of the network for Graphviz or as
+ * JSON. */
 #ifndef PEER_CMD_MAP_H
 #define PEER_CMD_MAP_H
 

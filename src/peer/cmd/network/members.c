@@ -19,25 +19,25 @@
 #include <unistd.h>
 
 #define GO_ON (-1)
-#define READY_MS 20  /* between checks for the first list */
-#define KEYS_MS 1000 /* between checks of the key file */
+/* The polling interval until the first member list has arrived. */
+#define READY_MS 20
+#define KEYS_MS 1000 /* the interval for reloading the key file */
 
-static int fail(enum err e)
+static int report_error(enum err e)
 {
 	complain("peer: %s\n", e == ERR_SYSTEM ? strerror(errno) : err_text(e));
 	return EXIT_FAILED;
 }
 
-static int no_seed(void)
+static int report_no_seed(void)
 {
 	complain("peer: no seed answers; run " PEER_COMMAND
 		 " doctor for details\n");
 	return EXIT_UNREACHABLE;
 }
 
-/* --- lines ------------------------------------------------------------- */
-
-static void add_change(struct buf *b, const struct member_record *m, bool json)
+static void format_member_event(struct buf *b, const struct member_record *m,
+				bool json)
 {
 	bool joins = m->state == MEMBER_LISTED;
 	const char *how = member_state_name(m->state);
@@ -55,7 +55,7 @@ static void add_change(struct buf *b, const struct member_record *m, bool json)
 	}
 }
 
-/* --- the list ---------------------------------------------------------- */
+/* --- printing the member list once --- */
 
 int members_list(const struct options *o, struct keys *keys, struct buf *out)
 {
@@ -72,7 +72,7 @@ int members_list(const struct options *o, struct keys *keys, struct buf *out)
 				o->all ? CENSUS_VERIFY : CENSUS_LISTED);
 	buf_free(&machines);
 	if (e != ERR_OK)
-		return e == ERR_NOT_FOUND ? no_seed() : fail(e);
+		return e == ERR_NOT_FOUND ? report_no_seed() : report_error(e);
 	if (status != EXIT_DONE)
 		return status;
 	if (selection_apply((struct selection){ o->tags, o->names }, &list,
@@ -85,20 +85,23 @@ int members_list(const struct options *o, struct keys *keys, struct buf *out)
 	return status;
 }
 
-/* --- following --------------------------------------------------------- */
+/* --- printing changes for --follow --- */
 
 struct follower {
 	const struct options *options;
 	struct keys *keys;
-	int64_t keys_ms; /* the next check of their file */
+	int64_t keys_ms; /* when to reload the key file next */
 	struct watch *watch;
 	bool ready;
 	int signal_fd, news_fd;
-	struct mutex mu;  /* a queue.mu of the lock order */
-	struct buf lines; /* (mu) for stdout; failed: one was lost */
+	/* Guards `lines`. In the lock order (io/os/thread.h), it ranks as
+	 * queue.mu. */
+	struct mutex mu;
+	/* Lines that wait for stdout. If lines.failed is set, one was lost. */
+	struct buf lines;
 };
 
-static void queue_change(void *ctx, const struct member_record *m)
+static void queue_member_event(void *ctx, const struct member_record *m)
 {
 	struct follower *f = ctx;
 
@@ -106,12 +109,13 @@ static void queue_change(void *ctx, const struct member_record *m)
 	if (f->lines.len > f->options->config.gossip.output_max)
 		f->lines.failed = true;
 	else
-		add_change(&f->lines, m, f->options->json);
+		format_member_event(&f->lines, m, f->options->json);
 	mutex_unlock(&f->mu);
 	(void)!eventfd_write(f->news_fd, 1);
 }
 
-/* Copies as many whole lines as fit in PIPE_BUF. False if a line was lost. */
+/* Copies as many whole queued lines as fit in PIPE_BUF, and leaves them queued.
+ * Returns false if a line was lost. */
 static bool peek_lines(struct follower *f, char out[PIPE_BUF], size_t *n)
 {
 	bool whole;
@@ -162,7 +166,7 @@ static int wait_and_print(struct follower *f)
 	}
 	fds[0].events = n > 0 ? POLLOUT : 0;
 	if (poll(fds, 3, f->ready ? KEYS_MS : READY_MS) < 0)
-		return errno == EINTR ? GO_ON : fail(ERR_SYSTEM);
+		return errno == EINTR ? GO_ON : report_error(ERR_SYSTEM);
 	if (fds[1].revents != 0 && signals_read(f->signal_fd) == WISH_END)
 		return EXIT_DONE;
 	if ((fds[0].revents & (POLLERR | POLLHUP)) != 0)
@@ -184,7 +188,7 @@ static void refresh_keys(struct follower *f)
 	buf_free(&why);
 }
 
-static int follow(struct follower *f)
+static int run_follow_loop(struct follower *f)
 {
 	int status = GO_ON;
 
@@ -194,7 +198,7 @@ static int follow(struct follower *f)
 				 : watch_wait(f->watch, clock_ms());
 
 		if (state == WATCH_NO_SEED)
-			return no_seed();
+			return report_no_seed();
 		if (state == WATCH_READY && !f->ready) {
 			size_t n = watch_each(f->watch, NULL, NULL);
 			const char *doubt = watch_doubt(f->watch);
@@ -218,20 +222,20 @@ int members_follow(const struct options *o, struct keys *keys)
 			      .keys = keys,
 			      .signal_fd = signals_block() };
 	struct watch_options how = { .keys = keys,
-				     .changed = queue_change,
+				     .changed = queue_member_event,
 				     .ctx = &f,
 				     .current = o->current };
 	enum err e;
 	int status;
 
 	if (f.signal_fd < 0)
-		return fail(ERR_SYSTEM);
+		return report_error(ERR_SYSTEM);
 	f.news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (f.news_fd < 0)
-		return fail(ERR_SYSTEM);
+		return report_error(ERR_SYSTEM);
 	mutex_init(&f.mu);
 	e = watch_start(&f.watch, &o->config, &how);
-	status = e == ERR_OK ? follow(&f) : fail(e);
+	status = e == ERR_OK ? run_follow_loop(&f) : report_error(e);
 	watch_close(f.watch);
 	buf_free(&f.lines);
 	mutex_destroy(&f.mu);
