@@ -31,8 +31,8 @@ export function set(element, attributes) {
 
 const known = new WeakMap();
 
-// fill(parent, items, create, update): one child for each item, in this order. An item keeps
-// its element by its `key`, so that focus and selection stay.
+// Updates `parent` to have one child for each item, in order. An item with the same `key` reuses
+// its element, which preserves the focus and the text selection.
 export function fill(parent, items, create, update) {
 	const old = known.get(parent) || new Map();
 	const now = new Map();

@@ -1,11 +1,13 @@
 // Shortens the labels of peers, and places those of a crowded picture without overlaps.
 
 const LENGTH_MAX = 18;
-const CHARACTER_WIDTH = 7.2; // an estimate, because measuring would force a layout in each frame
+// An estimate in pixels, because measuring the text would force a layout in each frame.
+const CHARACTER_WIDTH = 7.2;
 const HEIGHT = 13;
 const PEERS_MAX = 120;
 
-// A long name loses its domain, then its middle: host names often differ only at the end.
+// Shortens a long name by dropping its domain, and then its middle. The end stays, because host
+// names often differ only there.
 export function abbreviate(text) {
 	const host = text.length > LENGTH_MAX ? text.replace(/(\.[a-z][\w-]*){2,}$/i, "…") : text;
 	const characters = [...host];
@@ -21,8 +23,8 @@ export const inset = (text, x, width) =>
 
 const overlap = (a, b) => Math.abs(a.x - b.x) < a.rx + b.rx && Math.abs(a.y - b.y) < a.ry + b.ry;
 
-// labels: [address, text] pairs. Returns a Map from address to the offset of the label's
-// baseline from its peer, for the labels that fit.
+// Places `labels`, which are [address, text] pairs, without overlaps. Returns a Map from address to
+// the offset of the label's baseline from its peer, for the labels that fit.
 export function placeLabels({ targets, radius, width }, labels) {
 	const placed = new Map();
 	if (targets.size > PEERS_MAX)

@@ -5,7 +5,8 @@ import { byNumber } from "./network.js";
 
 export const FEW = 20; // up to this many peers form a ring, even while a message is traced
 const GROWTH = 1.6;
-const MARGIN = 1.2; // the disc leaves room for that many times its peers
+// The disc has room for this multiple of its initial peers, so that more can join.
+const MARGIN = 1.2;
 const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
 
 export const newPlaces = () => ({ size: 0, of: new Map() });

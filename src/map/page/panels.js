@@ -28,7 +28,7 @@ function whenStill(list, redraw) {
 		redraw();
 }
 
-// --- messages
+// --- the list of messages
 
 export const messageKey = ({ origin, incarnation, seq }) => `${origin} ${incarnation} ${seq}`;
 
@@ -84,7 +84,7 @@ export function drawEvents({ network }) {
 			make("time", {}, clockTime(time)), make("span", {}, text)), () => {}));
 }
 
-// --- the table
+// --- the table of peers
 
 function clockText(peer) {
 	if (peer.clock_ms === undefined)

@@ -6,7 +6,8 @@ import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
 import { hasFailedHook, isAway, linkKind, placeText, shortName, STATES } from "./network.js";
 
-const HOP_MS = 380; // of the animation; a real hop takes far less
+// The duration of one hop in the animation of a trace. A real hop takes far less.
+const HOP_MS = 380;
 const WAVE_MS = 1300; // limit for the animation of all hops, with more than FEW peers
 const MOVE_MS = 600;
 const TOP = 72; // height of the row of seeds
@@ -15,7 +16,7 @@ const KEYS = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDo
 
 const calm = window.matchMedia("(prefers-reduced-motion: reduce)");
 
-// newPicture(svg, choose): choose(address) is called for a peer or a seed.
+// Sets up the picture in the element `svg`. A click on a peer or a seed calls choose(address).
 export function newPicture(svg, choose) {
 	const layer = name => svg.appendChild(makeSvg("g", { class: name }));
 	const picture = { svg, choose, places: newPlaces(), at: new Map(), from: new Map(),
@@ -32,7 +33,7 @@ export function newPicture(svg, choose) {
 	return picture;
 }
 
-// --- positions
+// --- positioning the peers
 
 function measure(picture, count) {
 	const { width, height } = picture.svg.getBoundingClientRect();
@@ -67,7 +68,7 @@ function move(picture, now) {
 	return part < 1;
 }
 
-// --- links
+// --- drawing the links
 
 // Returns the path from one peer to another, or the first `part` of it. On the ring it curves
 // toward the center, so that it crosses no third peer.
@@ -98,7 +99,7 @@ function drawLinks(picture, { network, trace, chosen }, hops) {
 		set(picture[kind], { d: lines[kind].join("") });
 }
 
-// --- peers and seeds
+// --- drawing the peers and seeds
 
 function createPeer(picture, { key }) {
 	const peer = makeSvg("g", { role: "button", tabindex: "-1", "data-address": key },
@@ -172,7 +173,7 @@ function drawSeeds(picture, { network, chosen }) {
 	});
 }
 
-// --- the whole picture
+// --- drawing the whole picture
 
 function paint(picture) {
 	const { view } = picture;
@@ -188,7 +189,7 @@ function paint(picture) {
 	picture.frame = moving || hops < last ? requestAnimationFrame(() => paint(picture)) : 0;
 }
 
-// draw(picture, view): view = { network, trace: { arrivals, began }, chosen, marked }.
+// Redraws the picture for `view`, which is { network, trace: { arrivals, began }, chosen, marked }.
 export function draw(picture, view) {
 	const { network, trace } = view;
 	const addresses = [...network.peers.keys()];
