@@ -11,7 +11,7 @@
 
 /* The keep-alive state that all connections of a server share. */
 struct http_kept {
-	size_t count;      /* connections that stay open after a POST */
+	size_t count; /* The number of connections kept open after a POST. */
 	int64_t posted_ms; /* When the last successful POST was answered. */
 };
 
@@ -43,7 +43,11 @@ struct http_exchange {
 
 void http_exchange_begin(struct http_exchange *x, const char *method,
 			 const char *path);
+/* Appends a piece of the request's body. Bytes beyond the limit are counted,
+ * but not stored. */
 void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n);
+/* Routes the complete request, and queues its answer. If a task is to complete
+ * the answer later, suspends the connection instead. */
 enum MHD_Result http_exchange_answer(struct http_exchange *x);
 /* Resumes a suspended connection if its task has something to send. */
 void http_exchange_poll(struct http_exchange *x);

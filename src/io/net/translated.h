@@ -18,6 +18,8 @@ bool translated_leads_here(const struct addr *a);
 /* Announces to local programs that the seed runs on this machine, until the
  * returned socket is passed to sock_close. Returns -1 on error. */
 int translated_mark(const struct config_seed *seed);
+/* Returns whether a running process on this machine has called translated_mark
+ * for the seed. */
 bool translated_is_marked(const struct config_seed *seed);
 
 #endif

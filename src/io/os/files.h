@@ -63,7 +63,7 @@ struct rights {
 #define OWN_RIGHTS(mode) (&(struct rights){ (uid_t)-1, (gid_t)-1, mode })
 
 /* Writes `text` to the file atomically. If `r` is NULL, the mode is 0600. This
- * and the following functions return false and set errno on error. */
+ * and the next five functions return false and set errno on error. */
 bool files_write(struct atomic_file *f, const struct buf *text,
 		 const struct rights *r);
 /* To write a file atomically in pieces, call files_begin, write to f->fd, and

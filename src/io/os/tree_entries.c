@@ -86,7 +86,9 @@ static int erase_entries(int folder)
 	struct buf names = { 0 };
 	int error = tree_list(folder, &names) ? 0 : errno;
 
-	(void)fchmod(folder, 0755); /* only root can empty a read-only folder */
+	/* Make the directory writable, because only root can empty a read-only
+	 * one. */
+	(void)fchmod(folder, 0755);
 	for (size_t i = 0; tree_name_at(&names, i) != NULL; i++)
 		if (!tree_erase(folder, tree_name_at(&names, i)))
 			error = errno;

@@ -11,6 +11,7 @@
 
 /* Opens a subdirectory of `folder`. Fails if `name` is a symbolic link. */
 int tree_open(int folder, const char *name);
+/* Returns whether two open directories are on the same mount. */
 bool tree_same_mount(int a, int b);
 /* Fills *names with a char pointer for each entry of the directory, sorted by
  * strcmp. Call tree_list_free even after a failure; it preserves errno. */

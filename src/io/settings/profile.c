@@ -26,7 +26,8 @@ struct profile options_profile(const struct options *o)
 		/* `send` ignores the configured hooks; otherwise a hook that
 		 * runs it would trigger itself forever. */
 		.has_hooks = daemon || o->hooks_given,
-		/* A program that only sends exits too soon to be scraped. */
+		/* A program that only sends gets no HTTP server, because it
+		 * exits before its metrics could be scraped. */
 		.has_http = daemon || o->receive,
 		.topics = o->topics,
 		.ordered = o->ordered,

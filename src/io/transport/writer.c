@@ -23,7 +23,8 @@ struct writer {
 	struct mutex mu;
 	struct cond turn_over;
 	struct writer_task *tasks;
-	struct writer_task *current; /* the task that is running */
+	/* The task whose callback is running, or NULL. */
+	struct writer_task *current;
 	bool asleep, ending;
 };
 

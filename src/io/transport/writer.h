@@ -42,6 +42,7 @@ void writer_end(struct writer *w);
 
 /* Registers the task, and schedules a first call of its callback. */
 void writer_add(struct writer *w, struct writer_task *t);
+/* Makes the writer thread call the task's callback soon. */
 void writer_wake(struct writer *w, struct writer_task *t);
 /* Unregisters the task. Waits if its callback is running, so the caller must
  * hold no lock. */

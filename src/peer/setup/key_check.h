@@ -12,7 +12,8 @@ struct key_facts {
 	struct votes {
 		size_t accepted, refused, strangers;
 	} file, own;
-	bool foreign; /* the key file exists, and lacks the join file's key */
+	/* This machine has a key file, which lacks the join file's key. */
+	bool foreign;
 	/* A key change notice on this machine has superseded the join file's
 	 * key. */
 	bool revoked;
@@ -21,6 +22,8 @@ struct key_facts {
 
 enum key_verdict { KEY_FITS, KEY_REPLACES, KEY_OUTDATED, KEY_DIFFERS };
 
+/* Decides whether the join file's key fits this machine, should replace its
+ * key, is outdated, or conflicts with its key. */
 enum key_verdict key_judge(const struct key_facts *f);
 /* Tries the join file's key on the seeds, and plans to install it if this
  * machine's key is outdated. Returns false if the key cannot be used. */

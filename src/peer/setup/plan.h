@@ -45,7 +45,7 @@ struct plan {
 	struct buf config_text, old_text;
 	/* For each seed of `config`: it runs on this machine. */
 	bool local[CONFIG_SEEDS_MAX];
-	/* For each seed: its only address, if no local interface has it; NAT
+	/* For each seed: its address, if no local interface has it; NAT
 	 * may still forward it here. */
 	struct addr foreign[CONFIG_SEEDS_MAX];
 	/* All seeds are on loopback, so no other machine can join. */
