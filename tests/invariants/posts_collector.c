@@ -1,0 +1,136 @@
+/* Invariants of the batches that a collector has received. The collector calls
+ * the functions of post_handler.h under visits.mu, with the batch of a visit.
+ */
+#include "engine/posts/collector.h"
+#include "engine/posts/collector_impl.h"
+#include "engine/posts/pending.h"
+#include "invariant.h"
+
+WRAP(pending_add);
+WRAP(pending_remove);
+WRAP(pending_close);
+WRAP(collector_stop);
+WRAP(post_turn_begin);
+WRAP(post_turn_end);
+WRAP(post_note_verdict);
+WRAP(post_program_run);
+
+static atomic_int open_visits;
+static atomic_bool has_stopped;
+static _Thread_local bool is_in_visit; /* false in unit tests of pure code */
+/* The handler's counters before this thread's last turn was added to them. */
+static _Thread_local uint64_t stored_before, rejected_before;
+
+static const struct visit *visit_of(const struct post_batch *b)
+{
+	return (const void *)((const char *)b - offsetof(struct visit, batch));
+}
+
+void __wrap_pending_add(struct pending_answer *p)
+{
+	is_in_visit = true;
+	open_visits++;
+	__real_pending_add(p);
+}
+
+void __wrap_pending_remove(struct pending_answer *p)
+{
+	__real_pending_remove(p);
+	open_visits--;
+	is_in_visit = false;
+}
+
+void __wrap_pending_close(void)
+{
+	INVARIANT(open_visits == 0);
+	__real_pending_close();
+}
+
+void __wrap_collector_stop(void)
+{
+	__real_collector_stop();
+	has_stopped = true;
+}
+
+/* A turn begins before the stop, with no results of an earlier turn. Only
+ * batches for a file form a group, and they come from different runs. */
+static void check_group(const struct visit *first)
+{
+	INVARIANT(!has_stopped);
+	for (const struct visit *v = first; v != NULL; v = v->next_in_group) {
+		INVARIANT(v->taken == (v != first) && !v->done && !v->is_next);
+		INVARIANT(v->turn.stored + v->turn.rejected == 0);
+		INVARIANT(!v->search.has_moved || !v->batch.is_oldest);
+		INVARIANT(v == first ||
+			  (v->file != NULL &&
+			   v->batch.last.run != first->batch.last.run));
+	}
+}
+
+void __wrap_post_turn_begin(struct post_handler *h, const struct post_batch *b)
+{
+	__real_post_turn_begin(h, b);
+	INVARIANT(h->running == b->last.run && !h->has_kept_out);
+	if (is_in_visit)
+		check_group(visit_of(b));
+}
+
+/* A batch counts as hung exactly if its last turn has timed out. */
+void __wrap_post_turn_end(struct post_handler *h, const struct post_batch *b,
+			  enum answer_verdict verdict, int64_t now_ms)
+{
+	__real_post_turn_end(h, b, verdict, now_ms);
+	INVARIANT(h->hang_count <= POST_HANGS_MAX);
+	if (post_batch_count(b) > 0)
+		INVARIANT(post_has_hung(h, b) == (verdict == ANSWER_TIMEOUT));
+	stored_before = h->stored;
+	rejected_before = h->rejected;
+}
+
+/* A batch is confirmed only after a turn, and the handler's counters grow by
+ * the number of posts that the answer confirms. */
+static void check_answer(const struct post_handler *h, const struct visit *v)
+{
+	bool is_ok = v->verdict == ANSWER_OK;
+	uint64_t confirmed = 0;
+
+	INVARIANT(!v->turn.is_paused);
+	INVARIANT(v->done || (!v->taken && !v->is_next));
+	INVARIANT(!is_ok || v->done || v->search.has_moved);
+	if (is_ok && v->is_next) {
+		confirmed = (uint64_t)(v->mark.seq - v->batch.after.seq);
+		INVARIANT(confirmed <= post_batch_count(&v->batch));
+		INVARIANT(confirmed > 0 || v->search.has_moved);
+	}
+	if (v->done && !v->taken && v->next_in_group == NULL) {
+		INVARIANT(h->rejected == rejected_before + v->turn.rejected);
+		INVARIANT(h->stored ==
+			  stored_before + confirmed - v->turn.rejected);
+	}
+}
+
+void __wrap_post_note_verdict(struct post_handler *h,
+			      const struct post_batch *b,
+			      enum answer_verdict verdict, int64_t now_ms)
+{
+	if (is_in_visit)
+		check_answer(h, visit_of(b));
+	__real_post_note_verdict(h, b, verdict, now_ms);
+}
+
+/* Each post that a turn passes was stored or set aside. Only a turn that pauses
+ * adds to the search's time. */
+enum answer_verdict __wrap_post_program_run(struct execution *x,
+					    struct post_search *s,
+					    struct post_turn *turn)
+{
+	size_t count = post_batch_count(&s->rest);
+	int64_t spent_ms = s->spent_ms;
+	enum answer_verdict verdict = __real_post_program_run(x, s, turn);
+
+	INVARIANT(turn->stored + turn->rejected ==
+		  count - post_batch_count(&s->rest));
+	INVARIANT(s->has_moved == (verdict == ANSWER_OK));
+	INVARIANT(turn->is_paused == (s->spent_ms > spent_ms));
+	return verdict;
+}

@@ -1,0 +1,214 @@
+/* Invariants of a daemon's queues of posts and of their sender threads, checked
+ * under posts.mu. */
+#include "engine/posts/queues.h"
+#include "engine/posts/sender.h"
+#include "engine/posts/sender_impl.h"
+#include "invariant.h"
+
+WRAP(post_queue_hold);
+WRAP(post_queue_release);
+WRAP(post_queue_describe);
+WRAP(post_queue_remove);
+WRAP(post_queues_join);
+WRAP(post_may_reuse);
+WRAP(post_deliver);
+WRAP(post_receive);
+WRAP(post_measure);
+WRAP(post_pace_after);
+WRAP(post_excess);
+
+static _Thread_local bool is_stopping;
+static _Thread_local const struct sender *self; /* NULL in other threads */
+/* The events of the current pass through the sender thread's loop. */
+static _Thread_local struct step_events {
+	bool has_outcome, lost_connection, has_ended, has_rival;
+	enum post_outcome outcome;
+	int64_t took_ms, probe_ms;
+	long long newest;
+	struct post_attempt attempt;
+} step;
+
+/* Reports see the first waiting post, and the file's state at the last release.
+ * A queue of rejected posts is never sent. */
+static void check_queue(const struct post_queue *q)
+{
+	INVARIANT(q->callers <= INT_MAX);
+	INVARIANT(
+		q->head.seq ==
+		(waiting_posts(&q->at) == 0 ? 0 : q->at.handled.mark.seq + 1));
+	INVARIANT(q->held ||
+		  (post_is_same(q->at.last.mark, q->spool.at.last.mark) &&
+		   post_is_same(q->at.handled.mark, q->spool.at.handled.mark)));
+	INVARIANT(q->fault_ms == 0 || q->fault != NULL);
+	if (q->spool.id.is_rejected)
+		INVARIANT(q->outcome == POST_REFUSED && !q->has_asked);
+}
+
+/* The counters match the list. A call waits only while it counts as a caller,
+ * but its queue may have left the list during a drop or a move. */
+static void check_queues(const struct post_queues *all)
+{
+	unsigned count = 0, callers = 0;
+
+	for (const struct post_queue *q = all->first; q != NULL; q = q->next) {
+		check_queue(q);
+		INVARIANT(!q->removed || all->is_changing);
+		count += !q->spool.id.is_rejected;
+		callers += q->callers;
+	}
+	INVARIANT(all->count == count);
+	INVARIANT(all->waiting <= callers || all->is_changing);
+}
+
+UNCHECKED void __wrap_post_queue_hold(struct post_queues *all,
+				      struct post_queue *q)
+{
+	check_queues(all);
+	__real_post_queue_hold(all, q);
+	INVARIANT(q->held);
+}
+
+/* A release reports a disk fault, and a successful write ends that report. */
+UNCHECKED bool __wrap_post_queue_release(struct post_queues *all,
+					 struct post_queue *q)
+{
+	bool has_grown = q->spool.at.last.mark.seq > q->at.last.mark.seq;
+	bool works = __real_post_queue_release(all, q);
+
+	INVARIANT(!q->held);
+	if (works) {
+		INVARIANT(!has_grown || q->fault_ms == 0);
+		INVARIANT(q->head.has_time == (q->head.seq != 0));
+	} else if (!q->removed) {
+		INVARIANT(q->fault == q->spool.db.fault && q->fault_ms > 0);
+	}
+	check_queues(all);
+	return works;
+}
+
+void __wrap_post_queue_describe(const struct post_queue *q, struct buf *out)
+{
+	check_queues(q->all);
+	__real_post_queue_describe(q, out);
+}
+
+/* A drop or a move has marked the queue already, so that no thread creates its
+ * file again. At the stop, no caller is left. */
+UNCHECKED void __wrap_post_queue_remove(struct post_queues *all,
+					struct post_queue *q)
+{
+	INVARIANT(all->is_changing);
+	INVARIANT(is_stopping ? q->callers == 0 : q->removed);
+	__real_post_queue_remove(all, q);
+	check_queues(all);
+}
+
+void __wrap_post_queues_join(struct member *me)
+{
+	const struct post_queues *all = me->posts;
+
+	is_stopping = true;
+	__real_post_queues_join(me);
+	INVARIANT(all == NULL || (all->count == 0 && all->waiting == 0));
+}
+
+/* A sender thread calls post_may_reuse before its first batch. */
+bool __wrap_post_may_reuse(const struct post_delivery *d)
+{
+	self = (const void *)((const char *)d -
+			      offsetof(struct sender, delivery));
+	INVARIANT(self->window.count == 0);
+	return __real_post_may_reuse(d);
+}
+
+/* A new connection starts with a single batch. */
+enum post_outcome __wrap_post_deliver(struct post_delivery *d,
+				      struct bytes posts)
+{
+	INVARIANT(self->window.count == 1 && self->incarnation != 0);
+	step.newest = self->window.flights[self->window.oldest].newest;
+	step.outcome = __real_post_deliver(d, posts);
+	step.has_outcome = true;
+	return step.outcome;
+}
+
+bool __wrap_post_receive(struct post_delivery *d, int64_t patience_ms,
+			 enum post_outcome *outcome)
+{
+	step.newest = self->window.flights[self->window.oldest].newest;
+	step.has_outcome = __real_post_receive(d, patience_ms, outcome);
+	step.lost_connection = !step.has_outcome;
+	step.outcome = *outcome;
+	return step.has_outcome;
+}
+
+struct post_trip __wrap_post_measure(struct post_delivery *d, int64_t began_ms)
+{
+	struct post_trip trip = __real_post_measure(d, began_ms);
+
+	step.took_ms = trip.took_ms;
+	step.has_rival = post_queue_has_rival(self->queue);
+	return trip;
+}
+
+/* The outcome of a batch reaches the queue's reports and the sender's state.
+ * A failure that holds up posts is logged, and an answer rearms that warning.
+ */
+static void check_outcome(const struct sender *s, struct post_attempt a)
+{
+	const struct post_queue *q = s->queue;
+
+	INVARIANT(q->has_asked && q->outcome == step.outcome);
+	INVARIANT(q->is_misaddressed == s->delivery.is_misaddressed);
+	INVARIANT(a.left_backlog == (q->at.handled.mark.seq < step.newest));
+	if (q->outcome == POST_ANSWERED) {
+		INVARIANT(!s->has_warned && !q->is_misaddressed);
+		INVARIANT(s->took_ms == step.took_ms);
+		INVARIANT(s->window.has_rival == step.has_rival);
+		INVARIANT(!a.had_posts || !s->size.offers_one);
+	} else {
+		INVARIANT(a.failed);
+		INVARIANT(s->has_warned || q->outcome == POST_BUSY ||
+			  waiting_posts(&q->at) <= 0);
+		INVARIANT(s->size.offers_one || q->outcome != POST_FAULT ||
+			  !a.had_posts);
+	}
+}
+
+/* A sender thread calls post_pace_after at the end of each attempt. */
+struct post_pace __wrap_post_pace_after(struct post_pace p,
+					struct post_attempt a)
+{
+	if (step.has_outcome && !self->delivery.cancelled(self->queue))
+		check_outcome(self, a);
+	p = __real_post_pace_after(p, a);
+	step.has_ended = true;
+	step.attempt = a;
+	step.probe_ms = p.probe_ms;
+	return p;
+}
+
+/* Unanswered batches need a connection, and a failure gives up both. After a
+ * lost connection, the batches are repeated without the usual pause. */
+static void check_sender(const struct sender *s)
+{
+	INVARIANT(s->window.count == 0 || s->delivery.call != NULL);
+	INVARIANT(s->check_ms > 0);
+	if (step.lost_connection || step.attempt.failed)
+		INVARIANT(s->delivery.call == NULL);
+	INVARIANT(!step.lost_connection || s->queue->hurries);
+	if (step.has_ended) {
+		INVARIANT(s->attempt.ended_ms >= step.attempt.began_ms);
+		INVARIANT(s->pace.probe_ms == step.probe_ms);
+		INVARIANT(s->attempt.failed == (s->pace.retry_ms > 0));
+	}
+}
+
+/* A sender thread calls post_excess at the start of each pass of its loop. */
+long long __wrap_post_excess(const struct post_space *space)
+{
+	if (self != NULL)
+		check_sender(self);
+	step = (struct step_events){ 0 };
+	return __real_post_excess(space);
+}

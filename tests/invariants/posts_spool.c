@@ -1,0 +1,87 @@
+/* Invariants of a queue's file, checked by the thread that holds the queue. */
+#include "engine/posts/spool.h"
+#include "invariant.h"
+
+WRAP(spool_open);
+WRAP(spool_add);
+WRAP(spool_copy);
+WRAP(spool_seek);
+WRAP(spool_trim);
+
+/* An operation fails exactly if it leaves a fault. In a working file, the
+ * handled position is not beyond the last post. Returns `ok`. */
+static bool check_spool(const struct spool *s, bool ok)
+{
+	INVARIANT(ok == (s->db.fault == NULL));
+	INVARIANT(s->db.code != SQLITE_IOERR_READ ||
+		  s->db.read_errors.count > 0);
+	if (ok) {
+		INVARIANT(s->db.handle != NULL && s->db.code == SQLITE_OK);
+		INVARIANT(s->run > 0 && s->at.incarnation > 0);
+		INVARIANT(s->at.handled.mark.seq <= s->at.last.mark.seq);
+	}
+	return ok;
+}
+
+/* Each opening of the file begins a new run. */
+bool __wrap_spool_open(struct spool *s)
+{
+	long long closed_run = s->db.handle == NULL ? s->run : 0;
+	bool ok = check_spool(s, __real_spool_open(s));
+
+	INVARIANT(!ok || s->run != closed_run);
+	return ok;
+}
+
+/* A failed or repeated call leaves the end of the queue in place. A new call
+ * moves it, has its key remembered, and records a pending gap in its posts. */
+bool __wrap_spool_add(struct spool *s, struct posting p)
+{
+	long long last = s->at.last.mark.seq;
+	size_t key_count = s->key_count;
+	bool is_repeat = spool_has(s, p.key);
+	bool ok = check_spool(s, __real_spool_add(s, p));
+
+	if (!ok || is_repeat) {
+		INVARIANT(s->at.last.mark.seq == last);
+		return ok;
+	}
+	INVARIANT(s->at.last.mark.seq > last && !s->has_gap);
+	INVARIANT(s->at.noted >= s->at.handled.mark.seq);
+	INVARIANT(p.key == 0 ||
+		  (s->key_count > key_count && spool_has(s, p.key)));
+	return ok;
+}
+
+/* A gap at the end of a queue moves along with its posts. */
+bool __wrap_spool_copy(struct spool *from, struct spool *to)
+{
+	bool ok = check_spool(to, __real_spool_copy(from, to));
+
+	INVARIANT(!ok || !from->has_gap || to->has_gap);
+	return ok;
+}
+
+/* A seek reports progress if it moves the position or begins a new run. */
+bool __wrap_spool_seek(struct spool *s, struct post_mark mark)
+{
+	long long handled = s->at.handled.mark.seq, run = s->run;
+	bool has_moved = __real_spool_seek(s, mark);
+
+	if (check_spool(s, s->db.fault == NULL))
+		INVARIANT(has_moved ==
+			  (s->at.handled.mark.seq != handled || s->run != run));
+	return has_moved;
+}
+
+/* Trimming deletes no waiting post, and saves the handled position. */
+bool __wrap_spool_trim(struct spool *s, long long bytes)
+{
+	struct spool_extent old = s->at;
+	bool ok = check_spool(s, __real_spool_trim(s, bytes));
+
+	INVARIANT(s->at.last.mark.seq == old.last.mark.seq);
+	INVARIANT(s->at.handled.mark.seq == old.handled.mark.seq);
+	INVARIANT(!ok || s->at.noted == old.handled.mark.seq);
+	return ok;
+}
