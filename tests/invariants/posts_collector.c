@@ -1,5 +1,5 @@
 /* Invariants of the batches that a collector has received. The collector calls
- * the functions of post_handler.h under visits.mu, with the batch of a visit.
+ * the functions of post_handler.h under visits.mu, with the batch of a job.
  */
 #include "engine/posts/collector.h"
 #include "engine/posts/collector_impl.h"
@@ -15,34 +15,35 @@ WRAP(post_turn_end);
 WRAP(post_note_verdict);
 WRAP(post_program_run);
 
-static atomic_int open_visits;
+static atomic_int open_jobs;
 static atomic_bool has_stopped;
-static _Thread_local bool is_in_visit; /* false in unit tests of pure code */
+static _Thread_local bool has_job; /* false in unit tests of pure code */
 /* The handler's counters before this thread's last turn was added to them. */
 static _Thread_local uint64_t stored_before, rejected_before;
 
-static const struct visit *visit_of(const struct post_batch *b)
+static const struct batch_job *job_of(const struct post_batch *b)
 {
-	return (const void *)((const char *)b - offsetof(struct visit, batch));
+	return (const void *)((const char *)b -
+			      offsetof(struct batch_job, batch));
 }
 
 void __wrap_pending_add(struct pending_answer *p)
 {
-	is_in_visit = true;
-	open_visits++;
+	has_job = true;
+	open_jobs++;
 	__real_pending_add(p);
 }
 
 void __wrap_pending_remove(struct pending_answer *p)
 {
 	__real_pending_remove(p);
-	open_visits--;
-	is_in_visit = false;
+	open_jobs--;
+	has_job = false;
 }
 
 void __wrap_pending_close(void)
 {
-	INVARIANT(open_visits == 0);
+	INVARIANT(open_jobs == 0);
 	__real_pending_close();
 }
 
@@ -54,10 +55,11 @@ void __wrap_collector_stop(void)
 
 /* A turn begins before the stop, with no results of an earlier turn. Only
  * batches for a file form a group, and they come from different runs. */
-static void check_group(const struct visit *first)
+static void check_group(const struct batch_job *first)
 {
 	INVARIANT(!has_stopped);
-	for (const struct visit *v = first; v != NULL; v = v->next_in_group) {
+	for (const struct batch_job *v = first; v != NULL;
+	     v = v->next_in_group) {
 		INVARIANT(v->taken == (v != first) && !v->done && !v->is_next);
 		INVARIANT(v->turn.stored + v->turn.rejected == 0);
 		INVARIANT(!v->search.has_moved || !v->batch.is_oldest);
@@ -71,8 +73,8 @@ void __wrap_post_turn_begin(struct post_handler *h, const struct post_batch *b)
 {
 	__real_post_turn_begin(h, b);
 	INVARIANT(h->running == b->last.run && !h->has_kept_out);
-	if (is_in_visit)
-		check_group(visit_of(b));
+	if (has_job)
+		check_group(job_of(b));
 }
 
 /* A batch counts as hung exactly if its last turn has timed out. */
@@ -89,7 +91,8 @@ void __wrap_post_turn_end(struct post_handler *h, const struct post_batch *b,
 
 /* A batch is confirmed only after a turn, and the handler's counters grow by
  * the number of posts that the answer confirms. */
-static void check_answer(const struct post_handler *h, const struct visit *v)
+static void check_answer(const struct post_handler *h,
+			 const struct batch_job *v)
 {
 	bool is_ok = v->verdict == ANSWER_OK;
 	uint64_t confirmed = 0;
@@ -113,8 +116,8 @@ void __wrap_post_note_verdict(struct post_handler *h,
 			      const struct post_batch *b,
 			      enum answer_verdict verdict, int64_t now_ms)
 {
-	if (is_in_visit)
-		check_answer(h, visit_of(b));
+	if (has_job)
+		check_answer(h, job_of(b));
 	__real_post_note_verdict(h, b, verdict, now_ms);
 }
 

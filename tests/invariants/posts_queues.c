@@ -18,7 +18,7 @@ WRAP(post_pace_after);
 WRAP(post_excess);
 
 static _Thread_local bool is_stopping;
-static _Thread_local const struct sender *self; /* NULL in other threads */
+static _Thread_local const struct post_sender *self; /* NULL in other threads */
 /* The events of the current pass through the sender thread's loop. */
 static _Thread_local struct step_events {
 	bool has_outcome, lost_connection, has_ended, has_rival;
@@ -41,7 +41,7 @@ static void check_queue(const struct post_queue *q)
 		   post_is_same(q->at.handled.mark, q->spool.at.handled.mark)));
 	INVARIANT(q->fault_ms == 0 || q->fault != NULL);
 	if (q->spool.id.is_rejected)
-		INVARIANT(q->outcome == POST_REFUSED && !q->has_asked);
+		INVARIANT(q->outcome == POST_REFUSED && !q->has_fresh_outcome);
 }
 
 /* The counters match the list. A call waits only while it counts as a caller,
@@ -116,7 +116,7 @@ void __wrap_post_queues_join(struct member *me)
 bool __wrap_post_may_reuse(const struct post_delivery *d)
 {
 	self = (const void *)((const char *)d -
-			      offsetof(struct sender, delivery));
+			      offsetof(struct post_sender, delivery));
 	INVARIANT(self->window.count == 0);
 	return __real_post_may_reuse(d);
 }
@@ -154,11 +154,11 @@ struct post_trip __wrap_post_measure(struct post_delivery *d, int64_t began_ms)
 /* The outcome of a batch reaches the queue's reports and the sender's state.
  * A failure that holds up posts is logged, and an answer rearms that warning.
  */
-static void check_outcome(const struct sender *s, struct post_attempt a)
+static void check_outcome(const struct post_sender *s, struct post_attempt a)
 {
 	const struct post_queue *q = s->queue;
 
-	INVARIANT(q->has_asked && q->outcome == step.outcome);
+	INVARIANT(q->has_fresh_outcome && q->outcome == step.outcome);
 	INVARIANT(q->is_misaddressed == s->delivery.is_misaddressed);
 	INVARIANT(a.left_backlog == (q->at.handled.mark.seq < step.newest));
 	if (q->outcome == POST_ANSWERED) {
@@ -190,13 +190,13 @@ struct post_pace __wrap_post_pace_after(struct post_pace p,
 
 /* Unanswered batches need a connection, and a failure gives up both. After a
  * lost connection, the batches are repeated without the usual pause. */
-static void check_sender(const struct sender *s)
+static void check_sender(const struct post_sender *s)
 {
 	INVARIANT(s->window.count == 0 || s->delivery.call != NULL);
 	INVARIANT(s->check_ms > 0);
 	if (step.lost_connection || step.attempt.failed)
 		INVARIANT(s->delivery.call == NULL);
-	INVARIANT(!step.lost_connection || s->queue->hurries);
+	INVARIANT(!step.lost_connection || s->queue->is_urgent);
 	if (step.has_ended) {
 		INVARIANT(s->attempt.ended_ms >= step.attempt.began_ms);
 		INVARIANT(s->pace.probe_ms == step.probe_ms);

@@ -3,23 +3,29 @@
 #include <string.h>
 #include <sys/param.h>
 
-/* A program may print one list in several writes, so a shorter pause begins no
- * new arrival. Sensors of up to 300 Hz still get a time for each reading. */
+/* Input after a pause this long gets a new timestamp. A list printed in several
+ * writes thus shares one time, while each reading of a 300 Hz sensor has its
+ * own. */
 #define PAUSE_MS 3
-#define ARRIVAL_MAX_MS 25 /* limits the error for faster sensors; not tuned */
-#define TIME_MAX_MS (INT64_MAX / 4) /* sums of such times cannot overflow */
-#define GROUP_MAX UINT16_MAX        /* more lines than any call has */
+/* Input without pauses gets a new timestamp after this long. Not tuned. */
+#define ARRIVAL_MAX_MS 25
+/* The largest accepted time, small enough that sums of times cannot
+ * overflow. */
+#define TIME_MAX_MS (INT64_MAX / 4)
+#define GROUP_MAX UINT16_MAX /* more lines than any call has */
 
-/* --- arrivals --- */
+/* --- recording when input arrives --- */
 
-static struct post_arrival *oldest_finished(const struct post_arrivals *a)
+static struct post_arrival *
+oldest_finished_arrival(const struct post_arrivals *a)
 {
 	struct post_arrival *list = (void *)a->list.data;
 
 	return a->first < a->list.len / sizeof *list ? &list[a->first] : NULL;
 }
 
-/* Without memory, the latest arrival goes on, and new bytes share its time. */
+/* If memory runs out, the latest arrival is extended instead, so the new bytes
+ * share its timestamp. */
 static void begin_arrival(struct post_arrivals *a, int64_t now_ms)
 {
 	size_t read_bytes = a->first * sizeof a->latest;
@@ -37,7 +43,7 @@ static void begin_arrival(struct post_arrivals *a, int64_t now_ms)
 
 void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms)
 {
-	/* If bytes are missing, another reader of the FIFO has taken them. */
+	/* If stdin has shrunk, another reader of the FIFO has taken bytes. */
 	while (a->unread > unread)
 		(void)post_arrivals_take(a, a->unread - unread);
 	if (a->unread == unread)
@@ -52,7 +58,7 @@ void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms)
 
 struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes)
 {
-	struct post_arrival *finished = oldest_finished(a);
+	struct post_arrival *finished = oldest_finished_arrival(a);
 	struct post_arrival *oldest = finished != NULL ? finished : &a->latest;
 
 	bytes = MIN(bytes, oldest->bytes);
@@ -66,7 +72,7 @@ struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes)
 
 size_t post_arrivals_rest(const struct post_arrivals *a)
 {
-	const struct post_arrival *finished = oldest_finished(a);
+	const struct post_arrival *finished = oldest_finished_arrival(a);
 
 	if (!a->is_cut)
 		return 0;
@@ -80,7 +86,7 @@ int64_t post_arrivals_call_ms(const struct post_arrivals *a, int64_t due_ms)
 	return MIN(paused_ms, due_ms + ARRIVAL_MAX_MS);
 }
 
-/* --- the parameter: SENT,COUNT:MS,COUNT:MS... --- */
+/* --- writing and parsing the parameter times=SENT,COUNT:MS,... --- */
 
 static void write_last_group(const struct post_times *t, struct buf *out)
 {
@@ -106,7 +112,7 @@ void post_times_write(const struct post_times *t, int64_t now_ms,
 	write_last_group(t, out);
 }
 
-static bool take_number(const char **text, uint64_t max, uint64_t *out)
+static bool parse_number(const char **text, uint64_t max, uint64_t *out)
 {
 	const char *digits = *text;
 	size_t n = strspn(digits, "0123456789");
@@ -115,7 +121,7 @@ static bool take_number(const char **text, uint64_t max, uint64_t *out)
 	return decimal_read(digits, n, max, out);
 }
 
-static bool take_char(const char **text, char c)
+static bool consume_char(const char **text, char c)
 {
 	if (**text != c)
 		return false;
@@ -123,11 +129,11 @@ static bool take_char(const char **text, char c)
 	return true;
 }
 
-static bool take_group(const char **text, uint64_t *count, uint64_t *ms)
+static bool parse_time_group(const char **text, uint64_t *count, uint64_t *ms)
 {
-	return take_char(text, ',') && take_number(text, GROUP_MAX, count) &&
-	       *count > 0 && take_char(text, ':') &&
-	       take_number(text, TIME_MAX_MS, ms);
+	return consume_char(text, ',') &&
+	       parse_number(text, GROUP_MAX, count) && *count > 0 &&
+	       consume_char(text, ':') && parse_number(text, TIME_MAX_MS, ms);
 }
 
 size_t post_times_count(const char *times)
@@ -135,26 +141,26 @@ size_t post_times_count(const char *times)
 	uint64_t count, ms;
 	size_t lines = 0;
 
-	if (!take_number(&times, TIME_MAX_MS, &ms))
+	if (!parse_number(&times, TIME_MAX_MS, &ms))
 		return 0;
 	while (*times != '\0') {
-		if (!take_group(&times, &count, &ms) || lines > GROUP_MAX)
+		if (!parse_time_group(&times, &count, &ms) || lines > GROUP_MAX)
 			return 0;
 		lines += (size_t)count;
 	}
 	return lines;
 }
 
-/* --- dates --- */
+/* --- converting arrival times to wall time --- */
 
-/* A call that seems to come from the future was sent in a time namespace whose
- * clock is ahead. Its own time of sending then stands for now. */
+/* A send time in the future means that the client runs in a time namespace
+ * whose monotonic clock is ahead. The send time is then used as "now". */
 void post_dating_begin(struct post_dating *d, const char *times)
 {
 	uint64_t sent_ms;
 
 	d->groups = times != NULL ? times : "";
-	if (take_number(&d->groups, TIME_MAX_MS, &sent_ms))
+	if (parse_number(&d->groups, TIME_MAX_MS, &sent_ms))
 		d->now_ms = MAX(d->now_ms, (int64_t)sent_ms);
 }
 
@@ -167,7 +173,7 @@ int64_t post_dating_next(struct post_dating *d)
 		d->left--;
 		return d->last_wall_ms;
 	}
-	if (!take_group(&d->groups, &count, &arrived_ms))
+	if (!parse_time_group(&d->groups, &count, &arrived_ms))
 		return d->now_wall_ms;
 	wall_ms = d->now_wall_ms - (d->now_ms - (int64_t)arrived_ms);
 	if (wall_ms <= d->last_wall_ms)

@@ -1,5 +1,6 @@
-/* The unanswered batches of one queue, and how many bytes they may have
- * (docs/protocol.md, "Posts"). Sizes are those of the handler's lines. Pure. */
+/* The send window of a queue of posts: its unanswered batches, and a limit on
+ * their total size that adapts to the measured delay (docs/protocol.md,
+ * "Posts"). Sizes are in bytes of the handler's input lines. No I/O. */
 #ifndef CORE_POST_WINDOW_H
 #define CORE_POST_WINDOW_H
 
@@ -8,45 +9,58 @@
 #define POST_WINDOW_FIRST 8192
 #define POST_FLIGHTS_MAX 256U
 
-/* A batch that has no answer yet. */
+/* A batch that was sent, and that the collector has not answered yet. */
 struct post_flight {
 	int64_t began_ms;
 	struct post_mark last;
-	long long newest; /* the queue's last post at that time */
+	/* the queue's last post number at the time of sending */
+	long long newest;
 	size_t bytes;
-	size_t unanswered; /* when it left, including its own */
+	/* All bytes in flight when this batch was sent, including its own. */
+	size_t unanswered;
 };
 
-/* Zero-initialize it, with POST_WINDOW_FIRST as the limit. */
+/* A ring of unanswered batches. Zero it, and set `limit` to
+ * POST_WINDOW_FIRST. */
 struct post_window {
 	size_t limit, unanswered;
-	size_t delayed_bytes; /* an earlier window that met queueing; or 0 */
-	int64_t delayed_ms;   /* how long its answer took */
-	int64_t foreign_ms; /* queueing that a smaller window does not reduce */
-	bool has_rival; /* set by the owner: an earlier queue has a backlog */
+	/* The bytes in flight at an earlier answer that met queueing delay, or
+	 * 0. Later answers are compared with that sample. */
+	size_t delayed_bytes;
+	int64_t delayed_ms; /* the answer time of the sample in delayed_bytes */
+	/* The queueing delay that a smaller window would not reduce. */
+	int64_t foreign_ms;
+	/* An earlier queue of this daemon is sending a backlog. The caller sets
+	 * this before post_window_adapt. */
+	bool has_rival;
 	unsigned oldest, count;
 	struct post_flight flights[POST_FLIGHTS_MAX];
 };
 
-/* The delays that one answer has measured. */
+/* The delays measured for one batch when its answer arrived. */
 struct post_trip {
 	int64_t took_ms, rtt_ms;
-	int64_t queued_ms; /* as TCP sees it, which excludes the handler */
+	/* TCP's queueing delay, without the handler's time */
+	int64_t queued_ms;
 };
 
-/* Returns the limit after the answer to a batch, given its `unanswered`. */
+/* Returns the new window limit after the answer to a batch. `unanswered` is the
+ * number of bytes that were in flight when the batch was sent. */
 size_t post_window_limit(size_t limit, size_t unanswered, struct post_trip t);
-/* Sets that limit, but ignores queueing that this queue does not cause. */
+/* Updates w->limit after an answer. Queueing delay that this sender does not
+ * cause is ignored, up to a bound. */
 void post_window_adapt(struct post_window *w, size_t unanswered,
 		       struct post_trip t);
 void post_window_add(struct post_window *w, struct post_flight f);
-/* Gives up all batches, and cuts the limit to one batch. */
+/* Forgets all unanswered batches, and caps the limit at one full batch. */
 void post_window_reset(struct post_window *w);
 
-/* These need a batch in flight. */
+/* Removes and returns the oldest unanswered batch. Like post_window_latest and
+ * post_window_is_open, it requires that the window is not empty. */
 struct post_flight post_window_take_oldest(struct post_window *w);
 const struct post_flight *post_window_latest(const struct post_window *w);
-/* Returns whether more posts wait, and there is room to send them ahead. */
+/* Returns whether more posts wait, and the window has room for another
+ * batch. */
 bool post_window_is_open(const struct post_window *w);
 
 #endif

@@ -1,4 +1,5 @@
-/* Serves a local client's requests for content (docs/protocol.md). */
+/* Serves a local client's requests to store and fetch the content of shared
+ * files (docs/protocol.md). */
 #ifndef GATEWAY_FILE_REQUESTS_H
 #define GATEWAY_FILE_REQUESTS_H
 

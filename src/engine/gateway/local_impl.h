@@ -1,7 +1,6 @@
-/* Shared by local.c (the socket, the thread, the state of the member),
- * local_in.c (frames from a client) and local_out.c (frames to a client). All
- * of it belongs to the local thread, or to a link's thread that runs
- * take_turn. */
+/* State shared by local.c (the socket and the event loop), local_in.c (frames
+ * from a client) and local_out.c (frames to a client). It belongs to the event
+ * loop's thread, or to a link's thread in write_from_link_thread. */
 #ifndef GATEWAY_LOCAL_IMPL_H
 #define GATEWAY_LOCAL_IMPL_H
 
@@ -11,25 +10,30 @@
 #include "io/transport/framed.h"
 #include "engine/member/hub/hub.h"
 
-/* The member as its clients see it. */
+/* The state of this network member that all its local clients share. */
 struct host {
 	struct member *me;
 	struct value_clients value_clients;
-	size_t accepted; /* guests whose Follow was accepted */
-	bool is_daemon;  /* else it ends together with its only client */
+	size_t accepted; /* the number of clients whose Follow was accepted */
+	bool is_daemon;  /* false if the only client is inside this process */
 	struct outlook now;
-	bool ready;   /* it has heard of earlier messages, or is alone */
-	bool cut_off; /* it has had no neighbor for CUT_OFF_MS */
+	/* The member is alone, or a neighbor has announced its stored messages
+	 * or has had time to do so. */
+	bool ready;
+	bool cut_off; /* the member has had no neighbor for CUT_OFF_MS */
 	bool may_publish;
-	/* How long it has had a neighbor; for the first member of a network,
-	 * the time since its start. */
+	/* How long the member has had a neighbor. For the first member of a
+	 * network, the time since its start. */
 	int64_t linked_ms;
-	struct range first; /* the clients' first messages in the current run */
+	/* The first messages that clients have published in the member's
+	 * run. */
+	struct range first;
 	struct acks acks;
 	struct journal_state journal;
 };
 
-/* require_signed also applies to messages that are published here. */
+/* Returns whether local readers must not see locally published messages,
+ * because this member requires signatures but does not sign. */
 static inline bool hides_own(const struct host *h)
 {
 	const struct config *c = h->me->config;
@@ -37,57 +41,79 @@ static inline bool hides_own(const struct host *h)
 	return c->security.require_signed && !c->security.sign;
 }
 
-/* Events of a descriptor. */
+/* The epoll events that a file descriptor is registered for, and has
+ * reported. */
 struct interest {
 	uint32_t wanted, seen;
 };
 
+/* The connection of a local client that publishes or receives messages. */
 struct guest {
 	struct framed conn;
 	struct interest events;
 	int64_t came_ms;
 	bool accepted;
-	bool waits;        /* its next Message cannot be published yet */
-	int64_t served_ms; /* when it last did not wait, or was told why */
+	bool waits; /* the client's next message cannot be published yet */
+	/* The last time at which the client was free to publish, or was told
+	 * why it has to wait. */
+	int64_t served_ms;
 	bool ended;
 	uint64_t data_max;
-	struct identity run;       /* of its oldest unconfirmed message */
-	uint64_t given, confirmed; /* its last seq; `safe` as last sent */
-	bool awaited;              /* as last sent */
-	/* Its copies of deferred messages. */
-	uint64_t deferred;  /* its last seq, if that was deferred */
-	bool copies;        /* as in its Follow */
-	bool copy_refused;  /* one of them could not be restored */
-	uint64_t copied_to; /* the end of the stream after the last one; or 0 */
-	/* The stream. */
+	/* The daemon's run in which the oldest unconfirmed message was
+	 * published. */
+	struct identity run;
+	/* The seq of the client's last message, and the last seq confirmed to
+	 * it. */
+	uint64_t given, confirmed;
+	/* The last receipt said that a distant neighbor may still
+	 * acknowledge. */
+	bool awaited;
+	/* The seq of the client's last message if it was sent to neighbors
+	 * before its journal commit; otherwise 0. */
+	uint64_t deferred;
+	/* The client keeps copies of uncommitted messages, and resends them
+	 * after a daemon's crash. */
+	bool copies;
+	bool copy_refused; /* a resent copy could not be restored */
+	/* The store's end position after the last restored copy, or 0. */
+	uint64_t copied_to;
+	/* Whether the client receives messages, and has paused that stream. */
 	bool reads, paused;
-	bool more; /* the last read did not reach the end */
-	bool held; /* it ended at a message that may not be shown yet */
+	bool more; /* the store has more messages to send to the client */
+	/* The client's stream waits at a message that may not be shown yet. */
+	bool held;
 	struct cursor cursor;
 	char topics[TOPIC_FILTER_MAX];
 	/* Ranges with filtered-out messages, not yet reported to the client. */
 	struct buf skipped;
-	int64_t skipped_ms; /* when the first of them was noted */
-	bool overtaken;     /* a message of one of their origins was sent */
-	size_t turn_bytes;  /* pace_bytes at the start of this turn */
-	/* Its read rate: the bytes sent since pace_ms. It counts as an active
-	 * reader until reading_ms, which is INT64_MAX while it is up to date.
-	 */
+	int64_t skipped_ms; /* when the first range was added to `skipped` */
+	/* A sent message may have overtaken a range in `skipped`, so the ranges
+	 * must be reported at once. */
+	bool overtaken;
+	/* pace_bytes when the current round of sending began */
+	size_t turn_bytes;
+	/* The bytes sent to the client since pace_ms, to measure its read
+	 * rate. */
 	size_t pace_bytes;
+	/* A lagging client counts as stalled from reading_ms on, which is
+	 * INT64_MAX while the client is up to date. */
 	int64_t pace_ms, reading_ms;
 };
 
-/* Handles the frames that were read. Returns whether it published messages. */
+/* Handles the client's buffered frames. Returns whether any were messages to
+ * publish. */
 bool guest_hear(struct host *h, struct guest *g);
-/* Sends the next part of the stream, and confirms what is safe. */
+/* Sends the client any receipts that are due, and its next received
+ * messages. */
 void guest_feed(struct host *h, struct guest *g);
-/* Reports the skipped ranges now, if there are any. */
+/* Tells the client now which messages were deliberately not sent to it, if
+ * any. */
 void guest_report_skipped(struct guest *g);
 /* Sends a Receipt for the range r, which may be NULL. */
 void guest_receipt(struct guest *g, struct msg_receipt m,
 		   const struct range *r);
-/* Lowers the mark to the client's position, if publishers should wait for it.
- */
+/* Lowers *slowest to the client's read position, if publishers should wait for
+ * this client. */
 void guest_mark(const struct guest *g, struct read_mark *slowest);
 
 #endif

@@ -13,14 +13,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define IN_FLIGHT_MS \
-	1000 /* the last messages of a killed daemon may take this long */
-#define PIECES_MAX 256 /* ranges examined for one request */
-#define UNREAD_MAX \
-	(16 << 20) /* bytes of unread replies; more drops the client */
+/* The last messages of a killed daemon may take this long to arrive. */
+#define IN_FLIGHT_MS 1000
+#define PIECES_MAX 256 /* the most message ranges examined for one request */
+/* A client with more bytes of unread replies than this is disconnected. */
+#define UNREAD_MAX (16 << 20)
 
-static void expel(struct host *h, struct guest *g, enum reject_reason reason,
-		  const char *why)
+static void drop_client(struct host *h, struct guest *g,
+			enum reject_reason reason, const char *why)
 {
 	struct buf text = { 0 };
 
@@ -30,11 +30,12 @@ static void expel(struct host *h, struct guest *g, enum reject_reason reason,
 	g->ended = true;
 }
 
-/* --- Follow --- */
+/* --- the client's first frame, Follow --- */
 
 /* Returns whether this daemon's settings give the client all that it would get
  * as a member with its own configuration. */
-static bool can_serve(const struct config *c, const struct msg_follow *m)
+static bool settings_satisfy_client(const struct config *c,
+				    const struct msg_follow *m)
 {
 	const struct config_security *s = &c->security;
 
@@ -43,7 +44,8 @@ static bool can_serve(const struct config *c, const struct msg_follow *m)
 	       (!m->require_signed || s->require_signed);
 }
 
-/* A filter that is too long is left to the client, which applies it anyway. */
+/* Sets the client's start position and topic filter. A filter that is too long
+ * is ignored, which is safe because the client also filters. */
 static void subscribe(struct guest *g, const struct msg_follow *m)
 {
 	int64_t since_ms = stream_start_ms(clock_ms(), (int64_t)m->age_ms,
@@ -58,8 +60,8 @@ static void subscribe(struct guest *g, const struct msg_follow *m)
 		memcpy(g->topics, m->topics.at, m->topics.n);
 }
 
-static bool has_place(const struct host *h, const struct guest *g,
-		      const struct msg_follow *m)
+static bool has_free_client_slot(const struct host *h, const struct guest *g,
+				 const struct msg_follow *m)
 {
 	return h->accepted < LOCAL_CLIENTS_MAX &&
 	       descriptor_is_within(g->conn.fd, m->receive ? SHARE_READER
@@ -82,7 +84,8 @@ static void on_follow(struct host *h, struct guest *g,
 	char ids[KEYS_IDS_MAX];
 
 	keys_ids(h->me->to_peers.keys, ids);
-	g->accepted = !h->is_daemon || (follow_is_for(m, c) && can_serve(c, m));
+	g->accepted = !h->is_daemon ||
+		      (follow_is_for(m, c) && settings_satisfy_client(c, m));
 	reply.peer_reply = (struct msg_peer_reply){
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
 		.id = h->now.self,
@@ -105,7 +108,7 @@ static void on_follow(struct host *h, struct guest *g,
 		g->ended = true;
 		return;
 	}
-	if (g->accepted && h->is_daemon && !has_place(h, g, m)) {
+	if (g->accepted && h->is_daemon && !has_free_client_slot(h, g, m)) {
 		reject_note(&h->me->rejects, REJECT_CONNECTIONS, NULL,
 			    "too many local clients");
 		g->accepted = false;
@@ -113,7 +116,9 @@ static void on_follow(struct host *h, struct guest *g,
 		return;
 	}
 	h->accepted += g->accepted;
-	h->me->counters.clients += g->accepted; /* count before the reply */
+	/* Count the client before it gets the reply, and can ask for the
+	 * status. */
+	h->me->counters.clients += g->accepted;
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
 	subscribe(g, m);
@@ -123,23 +128,25 @@ static void on_follow(struct host *h, struct guest *g,
 	g->copies = m->copies;
 	g->conn.opening.passes = !c->security.sign;
 	framed_say(&g->conn, &reply);
-	guest_feed(h, g); /* before another client publishes */
+	/* Start the client's stream now, before another client publishes. */
+	guest_feed(h, g);
 }
 
-/* --- requests; the client repeats those that get no reply --- */
+/* --- questions about messages, which the client repeats until answered --- */
 
 /* Returns whether a message that has not arrived can no longer be in flight. */
-static bool is_sure(const struct host *h, const struct guest *g)
+static bool is_past_in_flight_time(const struct host *h, const struct guest *g)
 {
 	return (h->now.informed || h->cut_off) &&
 	       clock_ms() - g->came_ms >= IN_FLIGHT_MS;
 }
 
-/* Returns whether the first messages of *r are lost, and cuts *r to those. A
- * known loss counts only once the client has read the whole stream, which
- * reports it too. Messages that no neighbor has heard of count as lost after
- * lost_after. */
-static bool is_lost(struct host *h, const struct guest *g, struct range *r)
+/* Returns whether the first messages of *r are lost, and shortens *r to the
+ * messages with that same fate. A known loss counts only after the client has
+ * read the whole stream, which reports it too. Messages that no neighbor has
+ * heard of count as lost after [gossip] lost_after. */
+static bool is_range_lost(struct host *h, const struct guest *g,
+			  struct range *r)
 {
 	int64_t wait_ms = h->me->config->gossip.lost_after_ms;
 	enum fate fate = hub_fate(h->me->hub, r);
@@ -153,22 +160,25 @@ static bool is_lost(struct host *h, const struct guest *g, struct range *r)
 					g->cursor.revision >= h->now.revision);
 }
 
-/* Handles getData, which lists the client's holes: reports the lost ones. */
-static void on_holes(struct host *h, struct guest *g,
-		     const struct range_list *holes)
+/* Handles getData, which lists the messages that the client misses. Replies
+ * with Not Found for those that are lost. */
+static void report_lost_ranges(struct host *h, struct guest *g,
+			       const struct range_list *holes)
 {
 	struct range lost[PIECES_MAX];
 	size_t n = 0, looks = 0;
 
 	if (holes->n == 0)
 		return;
-	guest_report_skipped(g); /* or they would count as lost */
+	/* Report filtered messages first, or the client would count them as
+	 * lost. */
+	guest_report_skipped(g);
 	for (const struct range *v = holes->v; v < holes->v + holes->n; v++)
 		for (struct range r = *v;
 		     r.first <= v->last && looks++ < PIECES_MAX;
 		     r.first = r.last + 1) {
 			r.last = v->last;
-			if (is_lost(h, g, &r))
+			if (is_range_lost(h, g, &r))
 				lost[n++] = r;
 		}
 	if (n > 0 && g->conn.out.len == 0)
@@ -177,12 +187,12 @@ static void on_holes(struct host *h, struct guest *g,
 					     .not_found.ranges = { lost, n } });
 }
 
-/* Sends a Receipt with the outcome of the first messages of *r, and cuts *r to
- * those. Returns false if the outcome is not known yet. Only the journal that
- * committed a message can prove that it was never sent, and it needs no
- * neighbor for that. */
-static bool judge(struct host *h, struct guest *g, uint64_t journal,
-		  struct range *r)
+/* Sends a Receipt for the leading messages of *r that share one outcome, and
+ * shortens *r to them. Returns false if the outcome is not known yet. Only the
+ * journal that was to commit a message can prove that it was never sent; that
+ * proof needs no neighbor. */
+static bool send_receipt_if_known(struct host *h, struct guest *g,
+				  uint64_t journal, struct range *r)
 {
 	enum fate fate = hub_fate(h->me->hub, r);
 	bool exact =
@@ -190,7 +200,7 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	struct msg_receipt m = { .state = RECEIPT_TAKEN };
 
 	if (fate == FATE_WANTED ||
-	    (fate != FATE_HELD && !exact && !is_sure(h, g)))
+	    (fate != FATE_HELD && !exact && !is_past_in_flight_time(h, g)))
 		return false;
 	if (fate >= FATE_LOST)
 		m.state = exact || journal == 0 ? RECEIPT_DROPPED
@@ -206,10 +216,12 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	return true;
 }
 
-/* A deferred message follows committed ones, or copies of the same client (see
- * can_defer). If a working journal finds otherwise, it was never deferred. */
-static void on_copy(struct host *h, struct guest *g,
-		    const struct msg_message *m)
+/* Restores an uncommitted message of an earlier run from the client's copy.
+ * ERR_NOT_FOUND with a working journal is no failure: the message's
+ * predecessors are missing, so may_send_before_commit cannot have let it go out
+ * before its commit. */
+static void restore_from_client_copy(struct host *h, struct guest *g,
+				     const struct msg_message *m)
 {
 	enum err e = publisher_restore(h->me, m);
 
@@ -221,8 +233,8 @@ static void on_copy(struct host *h, struct guest *g,
 	journal_hurry_stream(h->me->journal, g->copied_to);
 }
 
-/* Returns whether the client's copies are synced or, if the journal has failed,
- * with a neighbor. */
+/* Returns whether the messages restored from the client's copies are synced to
+ * disk or, without a working journal, acknowledged by a neighbor. */
 static bool are_copies_safe(const struct host *h, const struct guest *g)
 {
 	if (g->copied_to == 0)
@@ -234,7 +246,8 @@ static bool are_copies_safe(const struct host *h, const struct guest *g)
 
 /* Handles Have, which lists messages that an earlier connection numbered but
  * did not confirm. Their outcomes are reported in order. */
-static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
+static void answer_receipt_request(struct host *h, struct guest *g,
+				   const struct msg_have *m)
 {
 	const struct range_list *doubts = &m->ranges;
 	size_t looks = 0;
@@ -246,26 +259,28 @@ static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
 		     r.first = r.last + 1) {
 			r.last = v->last;
 			if (looks++ == PIECES_MAX ||
-			    !judge(h, g, m->journal, &r))
+			    !send_receipt_if_known(h, g, m->journal, &r))
 				return;
 		}
 }
 
-static void on_control(struct host *h, struct guest *g, const struct message *m)
+static void handle_control_frame(struct host *h, struct guest *g,
+				 const struct message *m)
 {
 	if (m->type == MSG_LIVELINESS && g->given > h->acks.awaited)
 		h->acks.awaited = g->given;
 	if (!g->accepted && m->type == MSG_FOLLOW)
 		on_follow(h, g, &m->follow);
 	else if (!g->accepted)
-		expel(h, g, REJECT_UNEXPECTED,
-		      "the first frame must be Follow");
+		drop_client(h, g, REJECT_UNEXPECTED,
+			    "the first frame must be Follow");
 	else if (g->conn.out.len > UNREAD_MAX)
-		expel(h, g, REJECT_STALLED, "it does not read its answers");
+		drop_client(h, g, REJECT_STALLED,
+			    "it does not read its answers");
 	else if (m->type == MSG_GET_DATA)
-		on_holes(h, g, &m->get_data.ranges);
+		report_lost_ranges(h, g, &m->get_data.ranges);
 	else if (m->type == MSG_HAVE)
-		on_doubts(h, g, &m->have);
+		answer_receipt_request(h, g, &m->have);
 	else if (m->type == MSG_PRUNE || m->type == MSG_GRAFT)
 		g->paused = m->type == MSG_PRUNE;
 	else if (m->type == MSG_LIVELINESS)
@@ -278,26 +293,27 @@ static void on_control(struct host *h, struct guest *g, const struct message *m)
 	else if (m->type == MSG_BYE)
 		g->ended = true;
 	else
-		expel(h, g, REJECT_UNEXPECTED, message_name(m->type));
+		drop_client(h, g, REJECT_UNEXPECTED, message_name(m->type));
 }
 
 /* --- publishing --- */
 
-struct intake {
+struct publish_batch {
 	struct guest *guest;
 	struct range numbers;
 	size_t n, max;
-	bool deferred; /* all of the lines */
+	bool deferred; /* the client waits for none of these messages */
 	struct line lines[PUBLISH_MAX];
-	void *memory[PUBLISH_MAX]; /* of lines that had to be decoded */
+	/* buffers of decoded messages, to be freed */
+	void *memory[PUBLISH_MAX];
 };
 
 /* Sends the client the seqs of its messages before they are published: if this
  * process is killed, the client asks the next daemon about them. */
-static bool say_numbers(void *ctx, const struct range *numbers,
-			uint64_t journal)
+static bool send_assigned_seqs(void *ctx, const struct range *numbers,
+			       uint64_t journal)
 {
-	struct intake *in = ctx;
+	struct publish_batch *in = ctx;
 	const struct buf *unsent = &in->guest->conn.out;
 
 	if (numbers != NULL)
@@ -309,9 +325,10 @@ static bool say_numbers(void *ctx, const struct range *numbers,
 	return unsent->len == 0 && !unsent->failed;
 }
 
-/* Returns whether a message may be sent before its commit. The journal must
- * have the run, and all earlier messages that this client could not restore. */
-static bool can_defer(const struct host *h, const struct guest *g)
+/* Returns whether a message may go to neighbors before its journal commit. The
+ * journal must already know this run, and have all earlier messages except
+ * those that this client could resend after a crash. */
+static bool may_send_before_commit(const struct host *h, const struct guest *g)
 {
 	const struct journal_state *j = &h->journal;
 	uint64_t last = h->acks.given > h->now.published ? h->acks.given
@@ -324,11 +341,13 @@ static bool can_defer(const struct host *h, const struct guest *g)
 	       (j->committed >= last || g->deferred == last);
 }
 
-static void publish(struct host *h, struct guest *g, struct intake *in)
+static void publish_client_messages(struct host *h, struct guest *g,
+				    struct publish_batch *in)
 {
-	struct proxy proxy = { say_numbers, in,
+	struct proxy proxy = { send_assigned_seqs, in,
 			       .is_news = h->is_daemon && !hides_own(h),
-			       .defers = in->deferred && can_defer(h, g) };
+			       .defers = in->deferred &&
+					 may_send_before_commit(h, g) };
 	struct range said;
 	enum err e = publisher_send_for(h->me, &proxy, in->lines, in->n, &said);
 
@@ -358,31 +377,32 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 }
 
 /* Handles one frame. Returns false if it has to wait for the next round. */
-static bool take(struct host *h, struct guest *g, struct frame *f,
-		 struct intake *in)
+static bool handle_client_frame(struct host *h, struct guest *g,
+				struct frame *f, struct publish_batch *in)
 {
 	uint8_t flags = g->copies ? f->head.flags : 0;
 	struct message *m = &f->m;
 
 	if (m->type != MSG_MESSAGE || !g->accepted) {
 		if (in->n == 0)
-			on_control(h, g, m);
+			handle_control_frame(h, g, m);
 		return in->n == 0;
 	}
 	if (m->message.data_bytes > g->data_max) {
-		expel(h, g, REJECT_OVERSIZED,
-		      "a message is longer than its max_data");
+		drop_client(h, g, REJECT_OVERSIZED,
+			    "a message is longer than its max_data");
 		return true;
 	}
 	if (flags == FRAME_COPY) {
-		on_copy(h, g, &m->message);
+		restore_from_client_copy(h, g, &m->message);
 		return true;
 	}
 	if (!h->may_publish || in->n == in->max ||
 	    (in->n == 0 && !framed_is_clear(&g->conn)))
 		return false;
 	in->lines[in->n] = publisher_line(&m->message);
-	if (flags == FRAME_DEFERRED) /* a copy must have the same time */
+	/* Keep the client's timestamp, so that a resent copy is identical. */
+	if (flags == FRAME_DEFERRED)
 		in->lines[in->n].time_ms = m->message.time_ms;
 	in->deferred &= flags == FRAME_DEFERRED;
 	in->memory[in->n++] = m->memory;
@@ -393,7 +413,8 @@ static bool take(struct host *h, struct guest *g, struct frame *f,
 bool guest_hear(struct host *h, struct guest *g)
 {
 	uint64_t share = h->me->config->gossip.store_messages / 4 + 1;
-	struct intake in; /* its arrays are too large to be zeroed each time */
+	/* Not zero-initialized, because its arrays are large. */
+	struct publish_batch in;
 	const char *why = err_text(ERR_NOMEM);
 	struct frame f;
 	enum err e = ERR_OK;
@@ -406,15 +427,16 @@ bool guest_hear(struct host *h, struct guest *g)
 	g->waits = false;
 	while (!g->waits && !g->ended &&
 	       (e = framed_next(&g->conn, &f, &why)) == ERR_OK) {
-		g->waits = !take(h, g, &f, &in);
+		g->waits = !handle_client_frame(h, g, &f, &in);
 		free(f.m.memory);
 	}
 	if (g->waits)
 		framed_put_back(&g->conn, &f);
 	if (in.n > 0)
-		publish(h, g, &in);
+		publish_client_messages(h, g, &in);
 	if (e != ERR_OK && e != ERR_NOT_FOUND)
-		expel(h, g, e == ERR_NOMEM ? REJECT_MEMORY : REJECT_MALFORMED,
-		      why);
+		drop_client(h, g,
+			    e == ERR_NOMEM ? REJECT_MEMORY : REJECT_MALFORMED,
+			    why);
 	return in.n > 0;
 }

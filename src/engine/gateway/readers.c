@@ -4,8 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Removes the socket of a killed daemon, for which readers would wait. */
-static void remove_stale(const char *directory, const char *port)
+/* Removes the socket file that a killed daemon has left, because readers would
+ * keep waiting for a daemon to serve it. */
+static void remove_stale_socket(const char *directory, const char *port)
 {
 	char *path = unix_socket_path(directory, READERS_PREFIX, port);
 
@@ -27,7 +28,7 @@ void readers_configure(struct readers *r, struct member *me)
 	(void)decimal_write(port, me->bound.port);
 	if (*r->keys == '\0') {
 		readers_close(r);
-		remove_stale(c->directory, port);
+		remove_stale_socket(c->directory, port);
 	} else if (value_clients_start(&r->clients, r->keys) != ERR_OK ||
 		   (r->socket.fd < 0 &&
 		    unix_socket_listen(&r->socket, c->directory, READERS_PREFIX,

@@ -9,14 +9,18 @@
 #define READERS_PREFIX "read" /* of the socket's name: read-PORT.sock */
 
 struct readers {
-	struct unix_socket socket; /* fd is -1 at first, and without patterns */
+	/* socket.fd is -1 at first, and while readable_keys is empty. */
+	struct unix_socket socket;
 	struct value_clients clients;
-	char keys[TOPIC_FILTER_MAX]; /* constant while there are clients */
+	/* A copy of readable_keys, which must not change while clients use
+	 * it. */
+	char keys[TOPIC_FILTER_MAX];
 };
 
 /* Opens or closes the socket as the configuration says, and logs a failure.
  * New patterns disconnect all readers; followers then connect again. */
 void readers_configure(struct readers *r, struct member *me);
-void readers_close(struct readers *r); /* idempotent */
+/* Closes the socket and disconnects its clients. Safe to call twice. */
+void readers_close(struct readers *r);
 
 #endif

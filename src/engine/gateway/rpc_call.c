@@ -9,9 +9,10 @@
 
 #define PAUSE_MS 2
 
-static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* places.mu */
-/* The running calls, oldest first. Those that wait for members are counted
- * apart, so that they cannot keep publishers out. */
+/* Guards `places`. The lock order in thread.h calls it places.mu. */
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
+/* The running calls, oldest first. Calls that wait for other members have their
+ * own list, [1], so that they cannot use up the publishers' slots. */
 static struct rpc_call *places[2];
 
 enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
@@ -28,24 +29,27 @@ enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 	return status;
 }
 
-/* Returns whether k counts. With a name, only the queries of that name do. */
-static bool counts(const struct rpc_call *k, const char *name)
+/* Returns true if `name` is NULL, or if the call `k` is a query of that
+ * name. */
+static bool matches_query_name(const struct rpc_call *k, const char *name)
 {
 	return name == NULL || (k->request->verb == RPC_QUERY &&
 				strcmp(k->request->name, name) == 0);
 }
 
-/* Returns whether fewer than `most` calls count, if need be after displacing
- * one whose client has gone. */
-static bool make_room(struct rpc_call **list, const char *name, int most)
+/* Returns whether fewer than `most` calls match `name`, after evicting a call
+ * whose client has left if that is necessary. */
+static bool make_room_for_call(struct rpc_call **list, const char *name,
+			       int most)
 {
 	struct rpc_call *k;
 	int taken = 0;
 
 	for (k = *list; k != NULL; k = k->next)
-		taken += counts(k, name);
+		taken += matches_query_name(k, name);
 	for (k = *list; k != NULL && taken >= most; k = k->next) {
-		if (counts(k, name) && poll(&k->client.hang_up, 1, 0) > 0) {
+		if (matches_query_name(k, name) &&
+		    poll(&k->client.hang_up, 1, 0) > 0) {
 			k->client.displaced = true;
 			LL_DELETE(*list, k);
 			taken--;
@@ -63,14 +67,15 @@ bool rpc_take_place(struct rpc_call *c)
 
 	mutex_lock(&mu);
 	if (q->verb == RPC_QUERY &&
-	    !make_room(&places[asks], q->name, RPC_ONE_NAME_MAX))
+	    !make_room_for_call(&places[asks], q->name, RPC_ONE_NAME_MAX))
 		most = RPC_ONE_NAME_MAX;
 	else
-		placed = make_room(&places[asks], NULL, most);
+		placed = make_room_for_call(&places[asks], NULL, most);
 	if (placed)
 		LL_APPEND(places[asks], c);
 	mutex_unlock(&mu);
-	if (!placed) /* AsyncPeer looks for "already serving" */
+	/* Keep the words "already serving": Python's AsyncPeer matches them. */
+	if (!placed)
 		(void)rpc_fail(c, RPC_UNAVAILABLE,
 			       "the daemon is already serving %d %s", most,
 			       what);

@@ -7,40 +7,44 @@
 
 #include <poll.h>
 
-/* Places for calls that wait for members: 64 for an AsyncPeer, and as many for
- * the handlers of its queries. */
+/* The most concurrent calls that wait for other members: 64 for a Python
+ * AsyncPeer, and 64 for calls made by the handlers of its queries. */
 #define RPC_ASKS_MAX 128
-/* A program takes no more queries of one name. A further one could end as
- * `busy`, whereas a refused one is retried. */
+/* The most concurrent queries of one name, which is all that a handler takes.
+ * One more could fail as `busy`, whereas a call refused here is retried. */
 #define RPC_ONE_NAME_MAX 64
 #define RPC_OTHERS_MAX 64
 #define RPC_CALLS_MAX (RPC_ASKS_MAX + RPC_OTHERS_MAX)
 
-/* Whoever has made a call, or has delegated a request. */
+/* The local program or command on whose behalf the daemon runs a request. */
 struct rpc_client {
 	struct member *me;
-	const char *no_queries; /* why it may send none; or NULL */
+	/* why the client may not send queries, or NULL */
+	const char *no_queries;
 	bool (*has_left)(void *ctx);
 	void *ctx;
-	struct pollfd hang_up; /* has an event once it seems to have gone */
-	atomic_bool displaced; /* another call has taken its place */
+	/* Polls as ready once the client seems to have disconnected. */
+	struct pollfd hang_up;
+	/* The call was cancelled to free its slot for another call. */
+	atomic_bool displaced;
 };
 
 struct rpc_call {
 	struct rpc_client client;
 	const struct rpc_request *request;
-	struct buf reason;     /* of a failure; one line */
-	struct buf lines;      /* the result: a JSON object on each */
-	bool repeatable;       /* it has failed, and has changed nothing */
-	struct rpc_call *next; /* that has a place */
+	struct buf reason; /* why the call has failed, in one line */
+	struct buf lines;  /* the result, as one JSON object per line */
+	/* the call failed without effect, so a retry is safe */
+	bool repeatable;
+	struct rpc_call *next; /* links the list of running calls */
 };
 
-/* Sets the reason, and returns the status. */
+/* Formats the reason for a failure into c->reason, and returns `status`. */
 enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 			 const char *fmt, ...) PRINTF_LIKE(3, 4);
-/* Takes a place among the running calls. If all are taken, it cancels the
- * oldest call whose client has gone. If there is none, it sets the reason and
- * returns false. */
+/* Takes a slot among the running calls. If all are in use, cancels the oldest
+ * call whose client has left. Failing that, sets c->reason and returns
+ * false. */
 bool rpc_take_place(struct rpc_call *c);
 void rpc_free_place(struct rpc_call *c);
 /* Returns whether the daemon is stopping, or the client has left. */

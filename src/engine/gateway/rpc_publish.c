@@ -40,9 +40,9 @@ enum err rpc_send(const struct rpc_call *c, struct proxy proxy,
 	return publisher_send_for(c->client.me, &proxy, &line, 1, sent);
 }
 
-/* It lets an open question be answered first. Each new one replaces the last,
- * so busy publishers could otherwise keep each other waiting. Half of the
- * call's time is kept for queuing the message on the disk. */
+/* A pending acknowledgement request is awaited before a new one is sent. Each
+ * request replaces the last, so busy publishers could otherwise starve each
+ * other. Half of the call's time is left for syncing the message to disk. */
 void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 {
 	struct hub *hub = c->client.me->hub;
@@ -90,7 +90,8 @@ enum rpc_status rpc_fail_unconfirmed(struct rpc_call *c)
 	return rpc_fail(c, RPC_UNCONFIRMED, ACKS_UNCONFIRMED);
 }
 
-/* The neighbors have had their time, so a sync is due at once. */
+/* Waits until the message is safe. The neighbors have already had their time to
+ * acknowledge it, so the fallback to an fsync starts at once. */
 static bool await_acknowledgement(const struct rpc_call *c, uint64_t seq)
 {
 	struct member *me = c->client.me;
@@ -106,7 +107,9 @@ static bool await_acknowledgement(const struct rpc_call *c, uint64_t seq)
 
 enum rpc_status rpc_publish(struct rpc_call *c)
 {
-	enum err e = ERR_REFUSED; /* the address has changed */
+	/* ERR_REFUSED means that the daemon's address has changed: try
+	 * again. */
+	enum err e = ERR_REFUSED;
 	struct range sent;
 	struct hash id;
 

@@ -1,24 +1,28 @@
-/* Publishes one message for a call, and waits for it. These functions block.
- * Any thread that holds no lock. */
+/* Publishes one message for a program's call, and waits for its
+ * acknowledgement. These functions block, so the caller must hold no lock. */
 #ifndef GATEWAY_RPC_PUBLISH_H
 #define GATEWAY_RPC_PUBLISH_H
 
 #include "engine/gateway/rpc_call.h"
 #include "engine/member/publisher.h"
 
-/* Waits until a message may be published, or the call is over. */
+/* Waits until a message may be published, or the call expires or is
+ * cancelled. */
 enum rpc_status rpc_await_room(struct rpc_call *c);
-/* Publishes the call's message. The proxy needs only `numbered` and `ctx`. */
+/* Publishes the call's message. In `proxy`, set at most `numbered` and
+ * `ctx`. */
 enum err rpc_send(const struct rpc_call *c, struct proxy proxy,
 		  struct range *sent, struct hash *id);
-/* Gives the neighbors up to 1 s to acknowledge a message of this run. */
+/* Waits for a neighbor to acknowledge `sent`, for at most acks_patience_ms. */
 void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent);
-/* Sets the result. id: NULL if an earlier call has published the message. */
+/* Writes the JSON result of a publish call. `id` is NULL if the call is a
+ * repeat, and an earlier call has published the message. */
 enum rpc_status rpc_describe(struct rpc_call *c, const struct range *sent,
 			     const struct hash *id);
 enum rpc_status rpc_fail_unconfirmed(struct rpc_call *c);
 
-/* All of that, for a message without a number. */
+/* Runs a whole publish call that has no sender name and number: waits for room,
+ * publishes, awaits the acknowledgement, and writes the result. */
 enum rpc_status rpc_publish(struct rpc_call *c);
 
 #endif

@@ -18,7 +18,8 @@ enum {
 };
 enum line { LINE_DAMAGED, LINE_LATER, LINE_PENDING, LINE_DONE };
 
-/* The newline comes first, so that a torn line cannot spoil the next one. */
+/* Each entry starts with a newline, so that a torn line cannot corrupt the
+ * next. */
 void sender_log_add(struct buf *out, const struct sender_entry *e, bool pending)
 {
 	struct buf line = { 0 };
@@ -82,7 +83,7 @@ static enum line read_line(const char *at, const char *end,
 							     : LINE_PENDING;
 }
 
-/* Reads from the end, up to the last line that is done. */
+/* Reads the log backward, and stops at the newest entry in the state "done". */
 bool sender_log_parse(const char *text, size_t n, struct sender_log *out)
 {
 	*out = (struct sender_log){ 0 };

@@ -23,24 +23,25 @@
 #define COMPACT_BYTES 32768
 #define FILE_MAX (1 << 20)
 
-/* A sender that a thread is using. */
+/* The state of a named sender while one thread serves a call for it. */
 struct sender {
 	struct member *me;
 	struct state *state;
 	char file[STATE_NAME_MAX];
-	size_t bytes; /* of the file */
+	size_t bytes; /* the size of the log file when it was read */
 	struct sender_log log;
-	struct sender_entry next; /* that it is publishing */
-	int error;                /* why that could not be noted */
-	struct sender *other;     /* in `busy` */
+	struct sender_entry next; /* the message being published */
+	int error; /* the errno from logging `next` as pending, or 0 */
+	struct sender *other; /* the next sender in the list `busy` */
 };
 
-static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* senders.mu */
+/* Guards `busy`. The lock order in thread.h calls it senders.mu. */
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
 static struct sender *busy;
 
-/* --- the files --- */
+/* --- the senders' log files --- */
 
-static int is_log(const struct dirent *entry)
+static int is_sender_log_file(const struct dirent *entry)
 {
 	const char *name = entry->d_name, *suffix = strrchr(name, '.');
 
@@ -52,7 +53,8 @@ static int is_log(const struct dirent *entry)
 static int list_senders(struct sender *s, void (*visit)(struct sender *s))
 {
 	struct dirent **entries = NULL;
-	int n = scandir(state_path(s->state, ""), &entries, is_log, NULL);
+	int n = scandir(state_path(s->state, ""), &entries, is_sender_log_file,
+			NULL);
 
 	for (int i = 0; i < n; i++) {
 		if (visit != NULL) {
@@ -66,7 +68,8 @@ static int list_senders(struct sender *s, void (*visit)(struct sender *s))
 	return n;
 }
 
-/* ERR_NOT_FOUND: the sender is new; ERR_VERSION; the errors of state_read. */
+/* Reads the sender's log into s->log. Returns ERR_NOT_FOUND for a new sender,
+ * ERR_VERSION for a newer format, or another error of state_read. */
 static enum err read_log(struct sender *s)
 {
 	struct buf text = { 0 };
@@ -79,7 +82,8 @@ static enum err read_log(struct sender *s)
 	return e;
 }
 
-/* Appends an entry, or replaces the file by it. Returns 0 or an errno. */
+/* Appends an entry to the log, or with `replaces` makes it the log's only
+ * entry. Returns 0 or an errno. */
 static int write_entry(struct sender *s, const struct sender_entry *entry,
 		       bool pending, bool replaces)
 {
@@ -97,9 +101,9 @@ static int write_entry(struct sender *s, const struct sender_entry *entry,
 	return error;
 }
 
-/* Syncs the pending message and its entry, and then notes it as done. That
- * line needs no sync, because the store could tell the same. */
-static bool complete(struct sender *s)
+/* Syncs the pending message and its log entry, then logs it as done. The "done"
+ * line needs no sync, because recovery would find the message in the store. */
+static bool sync_and_mark_done(struct sender *s)
 {
 	struct outlook node = hub_outlook(s->me->hub);
 	const struct range *m = &s->log.pending.message;
@@ -113,8 +117,9 @@ static bool complete(struct sender *s)
 	return true;
 }
 
-/* A message that was given up is as good as unknown, so it is repeated. */
-static enum fate pending_fate(const struct sender *s)
+/* Looks up the pending message in the store. If the store has given up fetching
+ * it, the result is FATE_UNKNOWN, so that it gets published again. */
+static enum fate look_up_pending_message(const struct sender *s)
 {
 	struct range m = s->log.pending.message;
 	enum fate fate = hub_fate(s->me->hub, &m);
@@ -124,20 +129,21 @@ static enum fate pending_fate(const struct sender *s)
 	return fate == FATE_WANTED ? fate : FATE_UNKNOWN;
 }
 
-static enum sender_verdict judge(const struct sender *s)
+static enum sender_verdict was_pending_published(const struct sender *s)
 {
 	struct outlook node = hub_outlook(s->me->hub);
 
-	return sender_log_judge(
-		pending_fate(s), &node, journal_state(s->me->journal).id != 0,
-		clock_ms() - s->me->started_ms < hub_alone_ms());
+	return sender_log_judge(look_up_pending_message(s), &node,
+				journal_state(s->me->journal).id != 0,
+				clock_ms() - s->me->started_ms <
+					hub_alone_ms());
 }
 
-static void recover(struct sender *s)
+static void recover_pending_message(struct sender *s)
 {
 	if (read_log(s) == ERR_OK && s->log.pending.number != 0 &&
-	    pending_fate(s) == FATE_HELD)
-		(void)complete(s);
+	    look_up_pending_message(s) == FATE_HELD)
+		(void)sync_and_mark_done(s);
 }
 
 void senders_recover(struct member *me)
@@ -145,13 +151,13 @@ void senders_recover(struct member *me)
 	struct sender s = { .me = me };
 
 	if (state_copy(&s.state, me->state) == ERR_OK)
-		(void)list_senders(&s, recover);
+		(void)list_senders(&s, recover_pending_message);
 	state_close(s.state);
 }
 
 /* --- one thread at a time for each sender --- */
 
-static bool try_lock(struct sender *s)
+static bool try_lock_sender(struct sender *s)
 {
 	const struct sender *holder;
 
@@ -165,36 +171,37 @@ static bool try_lock(struct sender *s)
 	return holder == NULL;
 }
 
-static void unlock(struct sender *s)
+static void unlock_sender(struct sender *s)
 {
 	mutex_lock(&mu);
 	LL_DELETE2(busy, s, other);
 	mutex_unlock(&mu);
 }
 
-/* --- the calls --- */
+/* --- the calls publish, last and forget --- */
 
-static enum rpc_status fail_file(struct rpc_call *c, struct sender *s,
-				 const char *why)
+static enum rpc_status fail_with_file_error(struct rpc_call *c,
+					    struct sender *s, const char *why)
 {
 	return rpc_fail(c, RPC_UNAVAILABLE, "%s: %s",
 			state_path(s->state, s->file), why);
 }
 
-/* Reads the log, and decides about a pending message. */
-static enum rpc_status load(struct rpc_call *c, struct sender *s)
+/* Reads the log, and resolves whether a message left pending was published. */
+static enum rpc_status load_and_resolve_pending(struct rpc_call *c,
+						struct sender *s)
 {
 	enum err e = read_log(s);
 	enum sender_verdict verdict;
 
 	if (e != ERR_OK && e != ERR_NOT_FOUND)
-		return fail_file(
+		return fail_with_file_error(
 			c, s, e == ERR_SYSTEM ? strerror(errno) : err_text(e));
 	if (s->log.pending.number == 0)
 		return RPC_OK;
 	do {
-		verdict = judge(s);
-		if (verdict == SENDER_PUBLISHED && complete(s))
+		verdict = was_pending_published(s);
+		if (verdict == SENDER_PUBLISHED && sync_and_mark_done(s))
 			return RPC_OK;
 		if (verdict == SENDER_NOT_PUBLISHED &&
 		    write_entry(s, &s->log.last, false, true) == 0)
@@ -208,8 +215,8 @@ static enum rpc_status load(struct rpc_call *c, struct sender *s)
 				: "the disk fails");
 }
 
-/* Creates the log, or shortens it. */
-static enum rpc_status prepare(struct rpc_call *c, struct sender *s)
+/* Creates or compacts the sender's log, then waits for room to publish. */
+static enum rpc_status prepare_to_publish(struct rpc_call *c, struct sender *s)
 {
 	int error = 0;
 
@@ -221,19 +228,20 @@ static enum rpc_status prepare(struct rpc_call *c, struct sender *s)
 	if (s->bytes == 0 || s->bytes > COMPACT_BYTES)
 		error = write_entry(s, &s->log.last, false, true);
 	return error == 0 ? rpc_await_room(c)
-			  : fail_file(c, s, strerror(error));
+			  : fail_with_file_error(c, s, strerror(error));
 }
 
-/* Runs under publish_mu, before the journal commits the message. It syncs only
- * with `sync = always`, where each publisher holds that lock for a sync. If
- * that fails, the message still goes out: the line must not name another one.
- */
-static bool note_pending(void *sender, const struct range *numbers,
-			 uint64_t journal)
+/* Logs the message as pending, under publish_mu and before the journal commits
+ * it. Syncs only with `sync = always`, where publishers sync under that lock
+ * anyway. If the sync fails, the message still goes out: otherwise the logged
+ * seq would go to another message. */
+static bool log_as_pending(void *sender, const struct range *numbers,
+			   uint64_t journal)
 {
 	struct sender *s = sender;
 
-	if (numbers == NULL) /* the commit is late, and is awaited */
+	/* This second call reports a late commit, which publish_next awaits. */
+	if (numbers == NULL)
 		return true;
 	s->next.message = *numbers;
 	s->error = journal != 0 ? write_entry(s, &s->next, true, false) : EIO;
@@ -242,9 +250,10 @@ static bool note_pending(void *sender, const struct range *numbers,
 	return s->error == 0;
 }
 
-/* Removes the pending line of an unsent message, whose seq will go to another
- * one. It first breaks the line's checksum, which needs no memory or room. */
-static bool withdraw(struct sender *s)
+/* Removes the pending entry of an unsent message, whose seq will be reused.
+ * Cutting off its last byte first invalidates the entry even if there is no
+ * memory or disk space to rewrite the log. */
+static bool remove_pending_entry(struct sender *s)
 {
 	const char *path = state_path(s->state, s->file);
 	struct stat st;
@@ -257,8 +266,8 @@ static bool withdraw(struct sender *s)
 
 static enum rpc_status publish_next(struct rpc_call *c, struct sender *s)
 {
-	struct proxy proxy = { .numbered = note_pending, .ctx = s };
-	enum rpc_status status = prepare(c, s);
+	struct proxy proxy = { .numbered = log_as_pending, .ctx = s };
+	enum rpc_status status = prepare_to_publish(c, s);
 	struct range sent;
 	struct hash id;
 
@@ -272,8 +281,8 @@ static enum rpc_status publish_next(struct rpc_call *c, struct sender *s)
 					"not published: the disk fails or "
 					"stalls");
 		if (s->error != 0)
-			return fail_file(c, s, strerror(s->error));
-		if (!withdraw(s) || e != ERR_REFUSED)
+			return fail_with_file_error(c, s, strerror(s->error));
+		if (!remove_pending_entry(s) || e != ERR_REFUSED)
 			status = rpc_fail(c, RPC_UNAVAILABLE,
 					  "not published: %s", err_text(e));
 	}
@@ -283,7 +292,7 @@ static enum rpc_status publish_next(struct rpc_call *c, struct sender *s)
 	while (journal_state(s->me->journal).committed < sent.last &&
 	       rpc_pause(c))
 		journal_hurry(s->me->journal, sent.last, 0);
-	if (!complete(s))
+	if (!sync_and_mark_done(s))
 		return rpc_fail_unconfirmed(c);
 	rpc_await_neighbor(c, &sent);
 	return rpc_describe(c, &sent, &id);
@@ -297,8 +306,11 @@ static struct hash digest_of_message(const struct rpc_request *q)
 	return hash_of(parts, sizeof parts);
 }
 
-/* A used number with other content is an error, so nothing is lost silently. */
-static enum rpc_status publish(struct rpc_call *c, struct sender *s)
+/* Publishes a message with a new number, or confirms a repeat of the last one.
+ * Any other reuse of a number is an error, so that no message is lost
+ * silently. */
+static enum rpc_status publish_unless_repeated(struct rpc_call *c,
+					       struct sender *s)
 {
 	const struct sender_entry *last = &s->log.last;
 
@@ -316,12 +328,12 @@ static enum rpc_status publish(struct rpc_call *c, struct sender *s)
 	return rpc_describe(c, &last->message, NULL);
 }
 
-static enum rpc_status forget(struct rpc_call *c, struct sender *s)
+static enum rpc_status delete_sender_log(struct rpc_call *c, struct sender *s)
 {
 	const char *path = state_path(s->state, s->file);
 
 	if ((unlink(path) != 0 && errno != ENOENT) || !files_sync_folder(path))
-		return fail_file(c, s, strerror(errno));
+		return fail_with_file_error(c, s, strerror(errno));
 	buf_str(&c->lines, "{\"number\":0}\n");
 	return RPC_OK;
 }
@@ -331,12 +343,12 @@ static enum rpc_status serve_locked(struct rpc_call *c, struct sender *s)
 	enum rpc_status status;
 
 	if (c->request->verb == RPC_FORGET)
-		return forget(c, s);
-	status = load(c, s);
+		return delete_sender_log(c, s);
+	status = load_and_resolve_pending(c, s);
 	if (status != RPC_OK)
 		return status;
 	if (c->request->verb == RPC_PUBLISH)
-		return publish(c, s);
+		return publish_unless_repeated(c, s);
 	buf_fmt(&c->lines, "{\"number\":%" PRIu64 "}\n", s->log.last.number);
 	return RPC_OK;
 }
@@ -352,7 +364,7 @@ enum rpc_status senders_serve(struct rpc_call *c)
 				"[peer] state_dir");
 	(void)snprintf(s.file, sizeof s.file, PREFIX "%s" SUFFIX,
 		       c->request->sender);
-	while (!try_lock(&s))
+	while (!try_lock_sender(&s))
 		if (!rpc_pause(c))
 			return rpc_fail(c, RPC_UNAVAILABLE,
 					"another call is using this sender");
@@ -360,6 +372,6 @@ enum rpc_status senders_serve(struct rpc_call *c)
 			 ? serve_locked(c, &s)
 			 : rpc_fail(c, RPC_UNAVAILABLE, "%s", strerror(errno));
 	state_close(s.state);
-	unlock(&s);
+	unlock_sender(&s);
 	return status;
 }

@@ -1,9 +1,8 @@
-/* The senders of numbered messages (docs/library.md). Each has a log in the
- * state_dir. A message is noted there as pending before the journal commits it,
- * and as done once both files are synced. If a crash leaves it pending, the
- * store tells whether it was published.
- *
- * These functions block. Any thread that holds no lock. */
+/* Named senders are programs that number their messages, so that a retry is not
+ * published twice (docs/library.md). Each has a log in state_dir. A message is
+ * logged as pending before the journal commits it, and as done once both files
+ * are synced. If a crash leaves it pending, the message store tells whether it
+ * was published. These functions block, so the caller must hold no lock. */
 #ifndef GATEWAY_SENDERS_H
 #define GATEWAY_SENDERS_H
 
@@ -13,8 +12,8 @@
 
 /* Carries out RPC_PUBLISH with a sender, RPC_LAST or RPC_FORGET. */
 enum rpc_status senders_serve(struct rpc_call *c);
-/* Notes the pending messages that the store has as done, before the store can
- * forget them. Call it once, after journal_open. */
+/* Marks each pending message as done if the message store has it, before the
+ * store can evict it. Call this once, after journal_open. */
 void senders_recover(struct member *me);
 
 #endif

@@ -8,13 +8,17 @@
 
 struct value_clients {
 	struct pool *pool;
-	const char *readable; /* see value_clients_start */
-	/* Connections that stay open: those that follow, and the others. */
+	/* The key patterns that read-only clients may read; NULL for full
+	 * access. */
+	const char *readable;
+	/* The numbers of connections that follow changes, and of other
+	 * connections that are kept open for reuse. */
 	atomic_size_t followers, kept;
 };
 
 /* Returns whether a client asks for the network of this configuration. One seed
- * in common is enough, so that the list can change host by host. */
+ * in common is enough, so that the list of seeds can be changed host by
+ * host. */
 static inline bool follow_is_for(const struct msg_follow *m,
 				 const struct config *c)
 {
@@ -22,16 +26,17 @@ static inline bool follow_is_for(const struct msg_follow *m,
 	       config_seeds_meet(c, m->seeds.at, m->seeds.n);
 }
 
-/* Starts the pool. With `readable`, a filter that outlives it, its clients are
- * limited: they may only get, list and follow the values that pass. */
+/* Starts the thread pool. If the key filter `readable` is not NULL, clients may
+ * only get, list and follow matching values. The filter must outlive the
+ * pool. */
 enum err MUST_CHECK value_clients_start(struct value_clients *all,
 					const char *readable);
 /* Disconnects the clients, and waits for their threads. Idempotent. */
 void value_clients_end(struct value_clients *all);
-/* Takes over a duplicate of the descriptor, sends the reply on it, and serves
- * it until the client leaves or the pool stops. If the pool is full or
- * resources are short, the client gets no reply. A limited client has yet to
- * send its Follow, so `reply` is NULL. */
+/* Serves a duplicate of `fd` in a pool thread, starting with `reply`, until the
+ * client leaves or the pool stops. If resources are short, the client gets no
+ * reply. For a read-only client, which has yet to send Follow, `reply` is
+ * NULL. */
 void value_client_serve(struct member *me, struct value_clients *all, int fd,
 			const struct message *reply);
 

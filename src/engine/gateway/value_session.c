@@ -52,7 +52,8 @@ void session_reply(struct session *s, const struct value_result *r,
 
 	m.value_reply.folder_held = s->file.folder_held;
 	m.value_reply.folder_size = s->file.folder_size;
-	/* The usual reason could name a machine. */
+	/* Hide the detailed reason from a read-only client: it may name a
+	 * machine. */
 	if (s->limited && r->status == VALUE_UNKNOWN)
 		m.value_reply.reason =
 			text_of("the daemon's table of values is incomplete");

@@ -7,7 +7,7 @@
 
 /* A batch of posts, from its arrival until it is answered. The struct lives on
  * the stack of the connection's thread. */
-struct visit {
+struct batch_job {
 	struct execution *x;
 	/* The received posts; after a paused turn, only the unhandled ones. */
 	struct post_batch batch;
@@ -32,7 +32,7 @@ struct visit {
 	struct post_search search;
 	struct post_suspects suspects;
 	struct post_turn turn; /* the latest turn with the handler program */
-	struct visit *next, *next_in_group;
+	struct batch_job *next, *next_in_group;
 };
 
 #endif

@@ -1,4 +1,5 @@
-/* The handler file:/PATH. It blocks. Any thread. */
+/* The built-in handler "file:/PATH", which appends posts to a file as JSON
+ * lines. It blocks on the disk, and may be called from any thread. */
 #ifndef POSTS_LINE_FILE_H
 #define POSTS_LINE_FILE_H
 

@@ -1,4 +1,5 @@
-/* collected.db: how far each run of a sender has been handled. Any thread. */
+/* The collector's file collected.db. For each run of a sender's queue, it has a
+ * mark, which names the last handled post. Any thread may use it. */
 #ifndef POSTS_MARKS_H
 #define POSTS_MARKS_H
 
@@ -8,15 +9,17 @@
 #define MARKS_FILE "collected.db"
 #define MARKS_MAX 1000000
 
-/* The file is made at its first use, and keeps at most `most` marks. */
+/* Sets up the database of marks, which is created at its first use. It keeps at
+ * most `most` marks. */
 void marks_open(const char *folder, long long most, struct log *log);
 void marks_close(void);
-/* Fills in the mark of m->run, with zeros if it has none. Returns NULL, or the
- * reason for a failure. It fails for as long as a noted mark cannot be saved.
- */
+/* Reads the mark of the run m->run into *m; seq is 0 for an unknown run.
+ * Returns NULL, or the reason for a failure. Reads keep failing while a mark
+ * from marks_note cannot be saved. */
 const char *marks_read(struct post_mark *m);
 void marks_note(struct post_mark m);
-/* Saves the noted marks with one sync. After a failure they stay noted. */
+/* Writes the marks from marks_note with one fsync. After a failure, they stay
+ * in memory for the next attempt. */
 void marks_save(void);
 
 #endif

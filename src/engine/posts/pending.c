@@ -6,14 +6,16 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* pending.mu */
+/* Guards the variables below. The lock order in thread.h calls it
+ * pending.mu. */
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
 static struct cond changed;
 static struct pending_answer *answers;
 static int64_t wake_ms;
 static pthread_t thread;
 static bool is_running;
 
-static void *send_notices(void *unused)
+static void *run_ping_thread(void *unused)
 {
 	static const struct message notice = { .type = MSG_PING };
 
@@ -34,14 +36,15 @@ static void *send_notices(void *unused)
 	return unused;
 }
 
-/* Without the thread, senders repeat their batches, which is safe. */
+/* Starts the ping thread at first use. If that fails, senders time out and
+ * repeat their batches, which is safe. */
 void pending_add(struct pending_answer *p)
 {
 	mutex_lock(&mu);
 	DL_APPEND(answers, p);
 	if (!is_running) {
 		cond_init(&changed);
-		is_running = thread_start(&thread, send_notices, NULL,
+		is_running = thread_start(&thread, run_ping_thread, NULL,
 					  "pending") == ERR_OK;
 	} else if (p->notice_ms < wake_ms) {
 		cond_broadcast(&changed);

@@ -1,6 +1,6 @@
-/* Tells a sender that its batch has arrived, if the answer takes long.
- * Otherwise it would give up the connection, and with it its turn and the
- * answer. */
+/* A thread that pings the sender of a batch of posts if the answer takes long.
+ * Otherwise the sender would close the connection, and lose both its place in
+ * the handler's queue and the answer. */
 #ifndef POSTS_PENDING_H
 #define POSTS_PENDING_H
 
@@ -8,14 +8,14 @@
 
 struct pending_answer {
 	struct talk *talk;
-	int64_t notice_ms; /* when to tell the sender */
+	int64_t notice_ms; /* when to ping the sender; INT64_MAX for never */
 	struct pending_answer *prev, *next;
 };
 
-/* Between these two calls, the caller must not send on that connection. */
+/* From pending_add to pending_remove, the caller must not send on p->talk. */
 void pending_add(struct pending_answer *p);
 void pending_remove(struct pending_answer *p);
-/* Ends the thread. No answer may be pending. */
+/* Stops the thread that sends the pings. No answer may still be pending. */
 void pending_close(void);
 
 #endif

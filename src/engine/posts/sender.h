@@ -7,12 +7,12 @@
 /* Makes a queue, and starts its thread. Returns NULL if either fails. */
 struct post_queue *post_queue_add(struct post_queues *all,
 				  const struct spool_name *id) NEEDS(all->mu);
-/* Waits for its thread and its callers, and frees it. */
+/* Unlinks the queue, waits for its thread and its callers, and frees it. */
 void post_queue_remove(struct post_queues *all, struct post_queue *q)
 	NEEDS(all->mu);
-/* Returns whether an earlier queue is sending a backlog, to which this one must
- * yield. The first backlog has no rival: if all yielded, a rise of the line's
- * delay would shrink every window, and nothing would move. */
+/* Returns whether an earlier queue in the list is sending a backlog, so that
+ * `q` must yield bandwidth. The first backlog does not yield: if all did, a
+ * rise in network delay would shrink every window and stall all queues. */
 bool post_queue_has_rival(const struct post_queue *q);
 
 #endif

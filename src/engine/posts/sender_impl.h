@@ -6,7 +6,7 @@
 #include "engine/posts/deliver.h"
 #include "engine/posts/queue.h"
 
-struct sender {
+struct post_sender {
 	struct post_queue *queue;
 	struct post_delivery delivery;
 	struct post_window window;

@@ -34,7 +34,7 @@ struct journal_state __wrap_acks_step(struct acks *a, struct member *me,
 static bool counts_after(struct local *l, int64_t ms)
 {
 	time_ms += ms;
-	look_at_member(l);
+	refresh_member_state(l);
 	return reader_counts;
 }
 

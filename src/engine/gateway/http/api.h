@@ -1,5 +1,14 @@
-/* The HTTP API of a daemon (docs/http.md). A NULL api is one that is turned
- * off. */
+/* The HTTP API of a daemon (docs/http.md). A NULL `api` means that it is off.
+ *
+ * api.c checks a request's token and picks its route. The route either refuses
+ * at once, or creates a task that the HTTP server polls until it has an answer,
+ * and then releases. An event stream is a task that keeps producing output.
+ *
+ * Routes run in the server's one thread, and must not block. Pool workers
+ * publish messages (posts.c), list members (members.c) and run calls (calls.c).
+ * They hand results back through atomic flags and an eventfd. The error
+ * "not_published" means that a message was not sent; after "unconfirmed", the
+ * request may still take effect. */
 #ifndef GATEWAY_HTTP_API_H
 #define GATEWAY_HTTP_API_H
 
@@ -8,15 +17,17 @@
 
 struct api;
 
-/* Both read the token, and return the errors of member_open. Call api_free even
- * after an error. */
+/* Reads the token and starts the API, if it is configured. Returns ERR_CONFIG
+ * or ERR_SYSTEM on failure. Call api_free even after an error. */
 enum err MUST_CHECK api_open(struct api **out, struct member *me,
 			     struct buf *why);
+/* Checks the token file without starting the API. */
 enum err MUST_CHECK api_check(const struct config_http *c, struct buf *why);
 const struct http_api *api_handlers(struct api *api);
 /* Returns the number of open requests and streams. Any thread. */
 size_t api_count(const struct api *api);
-/* Ends its workers, once the server is closed and the member has left. */
+/* Joins the API's worker threads. Call this after the HTTP server has closed
+ * and the member has left the network. */
 void api_join(struct api *api);
 void api_free(struct api *api);
 

@@ -17,13 +17,17 @@ struct feed_reader {
 	uint64_t run;
 	struct sub *sub;
 	struct cursor cursor;
-	int64_t position;     /* of the last event that was passed on */
-	int64_t started_ms;   /* wall time of the first connection */
-	struct period missed; /* to_ms is 0 if there is none to report */
+	int64_t position; /* the store position of the last returned event */
+	/* The wall time at which the client first subscribed, before any
+	 * resume. */
+	int64_t started_ms;
+	/* The period to report as SUB_MISSED; to_ms is 0 if there is none. */
+	struct period missed;
 };
 
-/* require_signed also applies to messages that were published here. */
-static void put(void *ctx, const struct sub_event *e)
+/* Queues an event for the reader. With require_signed, unsigned messages are
+ * skipped, even those published on this machine. */
+static void queue_event(void *ctx, const struct sub_event *e)
 {
 	struct feed_reader *f = ctx;
 	bool hidden = e->batch != NULL && e->batch->key[0] == '\0' &&
@@ -45,8 +49,10 @@ static bool read_field(const char **text, uint64_t *out)
 	return decimal_read(start, (size_t)(colon - start), SEQ_MAX, out);
 }
 
-/* Translates an id, RUN:STARTED:POSITION, into a position of this run. */
-static bool locate(struct feed_reader *f, const char *id, int64_t *position)
+/* Translates an event id, RUN:STARTED:POSITION, into a store position of the
+ * daemon's current run. Returns false if the id is malformed or unknown. */
+static bool position_from_event_id(struct feed_reader *f, const char *id,
+				   int64_t *position)
 {
 	uint64_t run, started_ms;
 	char *end;
@@ -62,7 +68,7 @@ static bool locate(struct feed_reader *f, const char *id, int64_t *position)
 	return run == f->run || journal_locate(f->me->journal, run, position);
 }
 
-static void begin(struct feed_reader *f, const char *last_id)
+static void seek_to_event_id(struct feed_reader *f, const char *last_id)
 {
 	struct hub *h = f->me->hub;
 	int64_t position, now_ms = clock_ms(), wall_ms = clock_wall_ms();
@@ -70,7 +76,8 @@ static void begin(struct feed_reader *f, const char *last_id)
 	bool known, complete;
 
 	f->started_ms = wall_ms;
-	known = last_id != NULL && locate(f, last_id, &position);
+	known = last_id != NULL &&
+		position_from_event_id(f, last_id, &position);
 	complete = hub_seek(h, now_ms, &f->cursor, known ? &position : NULL);
 	f->position = f->cursor.position;
 	start_ms = now_ms - (wall_ms - f->started_ms);
@@ -105,12 +112,14 @@ struct feed_reader *feed_open(struct member *me, const char *filter,
 	sub_observe_expiry(f->sub, message_log_expired, me);
 	f->me = me;
 	f->run = hub_self(me->hub).incarnation;
-	f->cursor = (struct cursor){ .put = put, .ctx = f, .skips = !catch_up };
-	begin(f, last_id);
+	f->cursor = (struct cursor){ .put = queue_event,
+				     .ctx = f,
+				     .skips = !catch_up };
+	seek_to_event_id(f, last_id);
 	return f;
 }
 
-static bool take(struct feed_reader *f, struct sub_event *e)
+static bool read_next_event(struct feed_reader *f, struct sub_event *e)
 {
 	if (f->missed.to_ms != 0) {
 		*e = (struct sub_event){ .kind = SUB_MISSED,
@@ -130,7 +139,7 @@ bool feed_next(struct feed_reader *f, struct sub_event *e, char id[FEED_ID_MAX])
 	bool any;
 
 	do
-		any = take(f, e);
+		any = read_next_event(f, e);
 	while (any && e->kind == SUB_SKIPPED);
 	if (sub_is_empty(f->sub))
 		f->position = f->cursor.position;

@@ -1,7 +1,7 @@
-/* A subscription that its consumer resumes with a short id instead of a
- * checkpoint: a run of this daemon, and a position in its store. With a journal
- * it yields only committed messages, and its ids outlive a restart. One thread
- * at a time for each reader; nothing blocks. */
+/* A subscription to messages that an HTTP client can resume from an event id,
+ * which names a run of this daemon and a position in its store. With a journal,
+ * only committed messages are returned, and ids stay valid across a restart.
+ * One thread at a time may use a reader; nothing blocks. */
 #ifndef GATEWAY_HTTP_EVENT_STREAM_H
 #define GATEWAY_HTTP_EVENT_STREAM_H
 
@@ -11,14 +11,16 @@
 
 struct feed_reader;
 
-/* last_id may be NULL. If it is unknown, or messages after it are gone, the
- * first event is SUB_MISSED. Returns NULL when out of memory. */
+/* Opens a subscription that resumes after last_id, which may be NULL. If that
+ * id is unknown, or later messages are gone, the first event is SUB_MISSED.
+ * Returns NULL when out of memory. */
 struct feed_reader *feed_open(struct member *me, const char *filter,
 			      const char *last_id, bool catch_up);
-/* One message, whose batch the caller releases, SUB_GAP or SUB_MISSED. Returns
- * false if there is none now. Either way `id` resumes after this call. */
+/* Reads the next event: SUB_GAP, SUB_MISSED, or one message, whose batch the
+ * caller releases. Returns false if none is ready. In both cases, `id` is set
+ * to the event id from which to resume. */
 bool feed_next(struct feed_reader *f, struct sub_event *e,
 	       char id[FEED_ID_MAX]);
-void feed_close(struct feed_reader *f); /* NULL is fine */
+void feed_close(struct feed_reader *f); /* `f` may be NULL */
 
 #endif

@@ -1,4 +1,4 @@
-/* GET /v1/members */
+/* GET /v1/members: lists the members of the network. */
 #include "engine/gateway/http/routes.h"
 
 #include "engine/values/machines.h"
@@ -7,7 +7,7 @@
 #include <sys/eventfd.h>
 
 struct request {
-	struct http_task task; /* must be first */
+	struct http_task task; /* first, so that a task casts to its request */
 	struct api *api;
 	struct api_snapshot *snapshot;
 };
@@ -19,7 +19,7 @@ static bool is_stopping(void *ctx)
 	return api->stopping;
 }
 
-static struct value_result result_of(enum err e)
+static struct value_result result_from_error(enum err e)
 {
 	return value_failure(e == ERR_OK ? VALUE_OK : VALUE_FAILED, "%s",
 			     snapshot_error(e));
@@ -38,11 +38,11 @@ static void take_snapshot(struct job *job, struct waker *w, bool stopped)
 	(void)w;
 	snapshot_free(&c->list);
 	if (stopped)
-		c->result = result_of(ERR_STOPPED);
+		c->result = result_from_error(ERR_STOPPED);
 	else if (c->all)
 		c->result = machines_census(api->me, CENSUS_VERIFY, &c->list);
 	else
-		c->result = result_of(snapshot_take(&c->list, &o));
+		c->result = result_from_error(snapshot_take(&c->list, &o));
 	c->running = false;
 	(void)!eventfd_write(api->http.wake_fd, 1);
 }
@@ -58,12 +58,12 @@ static void start_snapshot(struct api *api, bool all)
 	c->running = true;
 	e = pool_submit(api->pool, &c->job);
 	if (e != ERR_OK) {
-		c->result = result_of(e);
+		c->result = result_from_error(e);
 		c->running = false;
 	}
 }
 
-static void add_list(struct buf *b, const struct snapshot *list)
+static void add_member_list_json(struct buf *b, const struct snapshot *list)
 {
 	buf_str(b, "{\"members\":");
 	snapshot_array(b, list, 0);
@@ -71,7 +71,7 @@ static void add_list(struct buf *b, const struct snapshot *list)
 		list->doubt != NULL ? "true" : "false");
 }
 
-static void refuse(struct http_answer *a, const char *reason)
+static void answer_unavailable(struct http_answer *a, const char *reason)
 {
 	http_error(a, HTTP_UNAVAILABLE, "unavailable", reason);
 }
@@ -83,18 +83,18 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	struct api_snapshot *c = r->snapshot;
 
 	if (last)
-		refuse(a, "the daemon is stopping");
+		answer_unavailable(a, "the daemon is stopping");
 	else if (c->running)
 		return false;
 	else if (c->result.status != VALUE_OK)
-		refuse(a, c->result.reason);
+		answer_unavailable(a, c->result.reason);
 	else
-		add_list(&a->body, &c->list);
+		add_member_list_json(&a->body, &c->list);
 	c->waiting--;
 	return true;
 }
 
-static void release(struct http_task *task)
+static void release_request(struct http_task *task)
 {
 	struct request *r = (void *)task;
 
@@ -102,15 +102,16 @@ static void release(struct http_task *task)
 	free(r);
 }
 
-static void start(struct api *api, bool all, struct http_answer *a)
+static void start_members_request(struct api *api, bool all,
+				  struct http_answer *a)
 {
 	struct request *r = malloc(sizeof *r);
 
 	if (r == NULL) {
-		refuse(a, err_text(ERR_NOMEM));
+		answer_unavailable(a, err_text(ERR_NOMEM));
 		return;
 	}
-	*r = (struct request){ { poll_request, release },
+	*r = (struct request){ { poll_request, release_request },
 			       api,
 			       &api->snapshots[all] };
 	api->requests++;
@@ -140,7 +141,7 @@ void api_members(struct api *api, const struct http_request *q,
 	if (fault != NULL)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
 	else if (api->requests >= API_REQUESTS_MAX)
-		refuse(a, "too many requests are waiting");
+		answer_unavailable(a, "too many requests are waiting");
 	else
-		start(api, all, a);
+		start_members_request(api, all, a);
 }

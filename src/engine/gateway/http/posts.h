@@ -1,6 +1,7 @@
-/* Publishes single messages for a thread that must not block, and acknowledges
- * them like those of local clients. Only that thread calls these functions; a
- * worker commits the waiting messages in batches. */
+/* Publishes the messages of POST /v1/messages (unrelated to `peer post`) for
+ * the HTTP server's thread, which must not block. Only that thread calls these
+ * functions. A worker commits the waiting messages in batches, and they are
+ * acknowledged like those of local clients. */
 #ifndef GATEWAY_HTTP_POSTS_H
 #define GATEWAY_HTTP_POSTS_H
 
@@ -11,22 +12,28 @@
 
 enum post_state {
 	POST_WAITING,
-	POST_PUBLISHING, /* the worker reads it */
+	POST_PUBLISHING, /* the worker thread is using the message */
 	POST_PUBLISHED,
 	POST_ACKNOWLEDGED,
-	POST_FAILED /* it was not published */
+	POST_FAILED /* the message was not published */
 };
 
 struct post {
 	enum post_state state;
-	const char *obstacle; /* WAITING, FAILED: the reason; static */
+	/* A static text that says why the message waits or has failed. */
+	const char *obstacle;
 	struct hash id;
 	struct identity origin;
 	uint64_t seq;
-	bool queued;  /* acknowledged by the disk alone, or during an outage */
-	bool unsaved; /* by a neighbor alone, because the journal fails */
-	bool clock_off; /* only with a TTL: see hub_clock_is_off */
-	/* Private: */
+	/* No neighbor has the message yet, or it stays queued during an
+	 * outage. */
+	bool queued;
+	/* the journal has failed, so the message is not on disk */
+	bool unsaved;
+	/* The message has a TTL, and the local clock differs from the
+	 * neighbors'. */
+	bool clock_off;
+	/* The remaining fields are private to this module. */
 	bool released;
 	struct post *next;
 	struct line line;
@@ -35,16 +42,18 @@ struct post {
 
 struct posts;
 
-/* The worker writes to the eventfd when a step is due. NULL: out of memory. */
+/* Creates the queue of messages, or returns NULL if memory runs out. The worker
+ * writes to the eventfd wake_fd when posts_step should be called. */
 struct posts *posts_new(struct member *me, struct pool *pool, int wake_fd);
-/* Frees all posts, after the pool has been joined. Accepts NULL. */
+/* Frees the queue and its messages, after the pool was joined. Accepts NULL. */
 void posts_free(struct posts *s);
-/* Copies a valid line. NULL: out of memory. */
+/* Queues a copy of a validated message. Returns NULL if memory runs out. */
 struct post *posts_add(struct posts *s, const struct line *line);
-/* Gives up a post. If it is still waiting, it will never be published. */
+/* Lets the next step free the message. A waiting one is then never
+ * published. */
 void post_release(struct post *p);
-/* Advances all posts. Returns whether any are left; then call it again when the
- * node or the journal changes, and several times a second. */
+/* Advances all queued messages. If it returns true, some remain: call it again
+ * when the node or the journal changes, and several times a second. */
 bool posts_step(struct posts *s, bool stopping);
 
 #endif

@@ -1,4 +1,4 @@
-/* POST /v1/messages */
+/* POST /v1/messages: publishes the request's body as one message. */
 #include "engine/gateway/http/routes.h"
 
 #include "base/topic.h"
@@ -9,9 +9,9 @@
 #include <string.h>
 
 struct request {
-	struct http_task task; /* must be first */
+	struct http_task task; /* first, so that a task casts to its request */
 	struct api *api;
-	struct post *post; /* NULL once it is answered */
+	struct post *post; /* the message; NULL once the request is answered */
 	int64_t deadline_ms;
 };
 
@@ -27,7 +27,7 @@ static void add_receipt(struct buf *b, const struct post *p)
 		p->clock_off ? ",\"clock_off\":true" : "");
 }
 
-static void refuse(struct http_answer *a, const char *reason)
+static void answer_not_published(struct http_answer *a, const char *reason)
 {
 	http_error(a, HTTP_UNAVAILABLE, "not_published", reason);
 }
@@ -43,7 +43,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 		add_receipt(&a->body, p);
 	else if (p->state == POST_FAILED ||
 		 (expired && p->state == POST_WAITING))
-		refuse(a, p->obstacle);
+		answer_not_published(a, p->obstacle);
 	else if (expired)
 		http_error(a, HTTP_UNAVAILABLE, "unconfirmed",
 			   ACKS_UNCONFIRMED);
@@ -54,7 +54,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	return true;
 }
 
-static void release(struct http_task *task)
+static void release_request(struct http_task *task)
 {
 	struct request *r = (void *)task;
 
@@ -64,20 +64,21 @@ static void release(struct http_task *task)
 	free(r);
 }
 
-static void start(struct api *api, const struct line *line,
-		  struct http_answer *a)
+static void start_publish_request(struct api *api, const struct line *line,
+				  struct http_answer *a)
 {
 	struct request *r = malloc(sizeof *r);
 	struct post *post = r != NULL ? posts_add(api->posts, line) : NULL;
 
 	if (post == NULL) {
 		free(r);
-		refuse(a, err_text(ERR_NOMEM));
+		answer_not_published(a, err_text(ERR_NOMEM));
 		return;
 	}
-	*r = (struct request){
-		{ poll_request, release }, api, post, clock_ms() + POST_WAIT_MS
-	};
+	*r = (struct request){ { poll_request, release_request },
+			       api,
+			       post,
+			       clock_ms() + POST_WAIT_MS };
 	api->requests++;
 	a->task = &r->task;
 }
@@ -102,7 +103,8 @@ static const char *read_parameter(void *ctx, const char *name,
 	return topic_fault(topic->at, topic->n);
 }
 
-static void refuse_size(const struct http_request *q, struct http_answer *a)
+static void answer_too_large(const struct http_request *q,
+			     struct http_answer *a)
 {
 	struct buf text = { 0 };
 
@@ -121,9 +123,9 @@ void api_publish(struct api *api, const struct http_request *q,
 	if (fault != NULL)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
 	else if (q->body_bytes > q->body_limit)
-		refuse_size(q, a);
+		answer_too_large(q, a);
 	else if (api->requests >= API_REQUESTS_MAX)
-		refuse(a, "too many requests are waiting");
+		answer_not_published(a, "too many requests are waiting");
 	else
-		start(api, &line, a);
+		start_publish_request(api, &line, a);
 }

@@ -11,12 +11,13 @@
 
 struct parameters {
 	char filter[TOPIC_FILTER_MAX];
-	const char *last_id; /* points into the request; or NULL */
+	/* The parameter last_event_id, pointing into the request, or NULL. */
+	const char *last_id;
 	bool catch_up;
 };
 
 struct event_stream {
-	struct http_task task; /* must be first */
+	struct http_task task; /* first, so that a task casts to its stream */
 	struct api *api;
 	struct feed_reader *reader;
 	int64_t heartbeat_ms;
@@ -38,7 +39,8 @@ static void add_event(struct buf *b, const struct sub_event *e, const char *id)
 	buf_char(b, '\n');
 }
 
-/* A heartbeat has data because some clients ignore an id that comes alone. */
+/* Appends new events, and a heartbeat if one is due. The heartbeat has a data
+ * field because some clients ignore an event id without data. */
 static bool poll_stream(struct http_task *task, struct http_answer *a,
 			bool last)
 {
@@ -59,7 +61,7 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 	return b->len > 0 || b->failed;
 }
 
-static void release(struct http_task *task)
+static void release_stream(struct http_task *task)
 {
 	struct event_stream *s = (void *)task;
 
@@ -68,8 +70,8 @@ static void release(struct http_task *task)
 	free(s);
 }
 
-static void start(struct api *api, const struct parameters *p,
-		  const char *last_id, struct http_answer *a)
+static void start_event_stream(struct api *api, const struct parameters *p,
+			       const char *last_id, struct http_answer *a)
 {
 	struct event_stream *s = calloc(1, sizeof *s);
 
@@ -81,7 +83,7 @@ static void start(struct api *api, const struct parameters *p,
 			   err_text(ERR_NOMEM));
 		return;
 	}
-	s->task = (struct http_task){ poll_stream, release };
+	s->task = (struct http_task){ poll_stream, release_stream };
 	s->api = api;
 	api->streams++;
 	a->task = &s->task;
@@ -116,7 +118,8 @@ void api_subscribe(struct api *api, const struct http_request *q,
 	const char *fault = http_each_argument(q, read_parameter, &p);
 	const char *id = q->last_event_id;
 
-	/* A browser reconnects to the same URL, with a newer header. */
+	/* The Last-Event-ID header overrides the URL's parameter, because a
+	 * browser reconnects to the same URL with a newer header. */
 	if (id == NULL || *id == '\0')
 		id = p.last_id;
 	if (fault != NULL)
@@ -125,5 +128,6 @@ void api_subscribe(struct api *api, const struct http_request *q,
 		http_error(a, HTTP_UNAVAILABLE, "unavailable",
 			   "too many streams are open");
 	else
-		start(api, &p, id != NULL && *id != '\0' ? id : NULL, a);
+		start_event_stream(api, &p,
+				   id != NULL && *id != '\0' ? id : NULL, a);
 }

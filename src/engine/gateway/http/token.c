@@ -21,7 +21,7 @@ static size_t trimmed_length(const char *text, size_t n)
 	return n;
 }
 
-static bool parse(const struct buf *text, struct hash *out)
+static bool parse_and_hash_token(const struct buf *text, struct hash *out)
 {
 	size_t n = trimmed_length(text->data, text->len);
 	const char *token = text->data;
@@ -36,8 +36,8 @@ static bool parse(const struct buf *text, struct hash *out)
 	return true;
 }
 
-static enum err read_file(int fd, const char *path, struct hash *out,
-			  struct buf *why)
+static enum err read_token_file(int fd, const char *path, struct hash *out,
+				struct buf *why)
 {
 	struct buf text = { 0 };
 	enum err e = files_read_all(fd, 2 * (size_t)TOKEN_MAX, &text);
@@ -46,7 +46,7 @@ static enum err read_file(int fd, const char *path, struct hash *out,
 		e = files_explain(why, path, strerror(errno));
 	else if (typed_is_utf16(text.data, text.len))
 		e = files_explain(why, path, TYPED_UTF16);
-	else if (e != ERR_OK || !parse(&text, out))
+	else if (e != ERR_OK || !parse_and_hash_token(&text, out))
 		e = files_explain(
 			why, path,
 			"must hold one line of 16 to 1024 ASCII characters "
@@ -66,7 +66,7 @@ enum err token_read(const char *path, struct hash *out, struct buf *why)
 		return files_explain(why, path, strerror(errno));
 	e = keys_check_private(fd, path, why);
 	if (e == ERR_OK)
-		e = read_file(fd, path, out, why);
+		e = read_token_file(fd, path, out, why);
 	files_close(fd);
 	return e;
 }

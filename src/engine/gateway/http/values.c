@@ -1,4 +1,5 @@
-/* /v1/values */
+/* The routes under /v1/values, which get, put, delete, list and follow
+ * values. */
 #include "engine/gateway/http/routes.h"
 
 #include "engine/delivery/value_format.h"
@@ -10,16 +11,16 @@
 #define WAIT_MS 10000
 
 struct request {
-	struct http_task task; /* must be first */
+	struct http_task task; /* first, so that a task casts to its request */
 	struct api *api;
 	struct value_call call;
 	bool follows;
-	/* Of a list: */
+	/* The progress of a request that lists values. */
 	struct listing listing;
 	bool has_item;
-	/* Of a stream: */
+	/* How far an event stream has read in the table of values. */
 	uint64_t position;
-	int64_t heartbeat_ms; /* 0 before the first */
+	int64_t heartbeat_ms; /* when the next heartbeat is due; 0 at first */
 };
 
 struct parameters {
@@ -27,7 +28,7 @@ struct parameters {
 	char filter[TOPIC_FILTER_MAX];
 };
 
-static void refuse(struct http_answer *a, struct value_result r)
+static void answer_with_error(struct http_answer *a, struct value_result r)
 {
 	static const struct {
 		enum http_status status;
@@ -57,7 +58,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 		return false;
 	data = value_data(bytes_of(&records));
 	if (c->result.status != VALUE_OK) {
-		refuse(a, c->result);
+		answer_with_error(a, c->result);
 	} else if (c->action == VALUE_GET) {
 		a->type = "application/octet-stream";
 		a->stale = value_warning(&c->result) != NULL;
@@ -73,8 +74,8 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	return true;
 }
 
-/* Adds the next part of the array. */
-static void add_items(struct request *q, struct http_answer *a)
+/* Appends the next chunk of the JSON array of values to the response. */
+static void append_listed_values(struct request *q, struct http_answer *a)
 {
 	struct buf records = { 0 };
 	struct bytes rest;
@@ -99,14 +100,14 @@ static bool poll_list(struct http_task *task, struct http_answer *a, bool last)
 		if (!values_poll(&q->call, last, NULL))
 			return false;
 		if (q->call.result.status != VALUE_OK) {
-			refuse(a, q->call.result);
+			answer_with_error(a, q->call.result);
 			return true;
 		}
 		a->stale = value_warning(&q->call.result) != NULL;
 		listing_begin(&q->listing, q->api->me, q->call.keys);
 		buf_str(&a->body, "{\"values\":[");
 	}
-	add_items(q, a);
+	append_listed_values(q, a);
 	return true;
 }
 
@@ -120,8 +121,9 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 	struct bytes rest;
 
 	if (q->heartbeat_ms == 0) {
-		q->call.result.status =
-			VALUE_OK; /* check again: a full table may get room */
+		/* Clear an earlier failure, as a full table may have room
+		 * now. */
+		q->call.result.status = VALUE_OK;
 		beats = values_poll(&q->call, false, NULL) &&
 			q->call.result.status == VALUE_OK;
 	}
@@ -146,7 +148,7 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 	return b->len > 0 || b->failed;
 }
 
-static void release(struct http_task *task)
+static void release_request(struct http_task *task)
 {
 	struct request *q = (void *)task;
 
@@ -173,8 +175,10 @@ static const char *read_parameter(void *ctx, const char *name,
 	return NULL;
 }
 
-static void begin(struct api *api, const struct http_request *head,
-		  struct msg_value_request *request, struct http_answer *a)
+static void start_values_request(struct api *api,
+				 const struct http_request *head,
+				 struct msg_value_request *request,
+				 struct http_answer *a)
 {
 	bool follows = request->action == VALUE_FOLLOW;
 	bool room = follows ? api_takes_stream(api, head)
@@ -182,15 +186,17 @@ static void begin(struct api *api, const struct http_request *head,
 	struct request *q = room ? malloc(sizeof *q) : NULL;
 
 	if (q == NULL) {
-		refuse(a, value_failure(VALUE_FAILED,
-					"too many requests are open"));
+		answer_with_error(a,
+				  value_failure(VALUE_FAILED,
+						"too many requests are open"));
 		return;
 	}
-	*q = (struct request){ { poll_request, release },
+	*q = (struct request){ { poll_request, release_request },
 			       .api = api,
 			       .follows = follows };
 	if (request->action == VALUE_LIST) {
-		request->action = VALUE_FOLLOW; /* which makes no copy */
+		/* Unlike VALUE_LIST, VALUE_FOLLOW does not copy all records. */
+		request->action = VALUE_FOLLOW;
 		q->task.poll = poll_list;
 	}
 	values_begin(&q->call, api->me->values, request);
@@ -228,7 +234,7 @@ void api_values(struct api *api, const char *key, const struct http_request *q,
 	if (key == NULL)
 		p.q.keys = text_of(p.filter);
 	if (fault != NULL)
-		refuse(a, value_failure(VALUE_INVALID, "%s", fault));
+		answer_with_error(a, value_failure(VALUE_INVALID, "%s", fault));
 	else
-		begin(api, q, &p.q, a);
+		start_values_request(api, q, &p.q, a);
 }

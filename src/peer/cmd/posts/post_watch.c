@@ -9,9 +9,14 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define REST_MS 1   /* a fast writer must not wake the thread for each line */
-#define LOOK_MS 250 /* some kernels report only a write into an empty pipe */
-#define SPARE_FDS 8 /* left for the calls to the daemon; not tuned */
+/* The pause between checks, so that a fast writer causes no wakeup per line. */
+#define REST_MS 1
+/* Stdin is also polled this often, because some kernels signal only a write
+ * into an empty pipe. */
+#define LOOK_MS 250
+/* The file descriptors that must stay free for calls to the daemon. Not
+ * tuned. */
+#define SPARE_FDS 8
 
 void post_watch_look(struct post_arrivals *a, size_t just_read)
 {
@@ -22,7 +27,7 @@ void post_watch_look(struct post_arrivals *a, size_t just_read)
 	post_arrivals_note(a, just_read + (size_t)held, clock_ms());
 }
 
-static void *run_watch(void *watch)
+static void *run_stdin_watcher(void *watch)
 {
 	struct post_watch *w = watch;
 	struct pollfd stop = { w->stop_fd, POLLIN, 0 };
@@ -36,7 +41,7 @@ static void *run_watch(void *watch)
 }
 
 /* With EPOLLET, each write is an event, although earlier bytes stay unread. */
-static bool add_source(const struct post_watch *w, int fd)
+static bool add_to_epoll(const struct post_watch *w, int fd)
 {
 	struct epoll_event event = { .events = EPOLLIN | EPOLLET };
 
@@ -56,8 +61,9 @@ void post_watch_start(struct post_watch *w, struct post_arrivals *a)
 	w->stop_fd = eventfd(0, EFD_CLOEXEC);
 	w->is_running =
 		w->stop_fd + SPARE_FDS < getdtablesize() &&
-		add_source(w, STDIN_FILENO) && add_source(w, w->stop_fd) &&
-		thread_start(&w->thread, run_watch, w, "arrivals") == ERR_OK;
+		add_to_epoll(w, STDIN_FILENO) && add_to_epoll(w, w->stop_fd) &&
+		thread_start(&w->thread, run_stdin_watcher, w, "arrivals") ==
+			ERR_OK;
 	if (!w->is_running)
 		close_descriptors(w);
 }

@@ -1,8 +1,7 @@
-/* Notes when input reaches stdin while `post` is busy with a call, which can
- * last as long as an outage. A thread waits for writes and counts the unread
- * bytes. It reads none, so a FIFO keeps them for the next `post`.
- * The arrivals belong to that thread from the start to the stop; there is no
- * lock. */
+/* Records when input reaches stdin while `peer post` is blocked in a call,
+ * which can last as long as an outage. A thread waits for writes and counts the
+ * unread bytes. It reads none, so a FIFO keeps them for its next reader. The
+ * thread owns the arrivals, without a lock, until post_watch_stop. */
 #ifndef PEER_POST_WATCH_H
 #define PEER_POST_WATCH_H
 
@@ -16,12 +15,13 @@ struct post_watch {
 	bool is_running;
 };
 
-/* Notes what stdin holds now. `just_read` bytes have left it, but have yet to
- * be taken from the arrivals. */
+/* Records the arrival of new bytes in stdin. `just_read` counts bytes that the
+ * caller has read, but not yet consumed with post_arrivals_take. */
 void post_watch_look(struct post_arrivals *a, size_t just_read);
-/* If stdin cannot be watched, lines get the time at which they are read. */
+/* Starts the thread. If that fails, lines get the time at which they are
+ * read. */
 void post_watch_start(struct post_watch *w, struct post_arrivals *a);
-/* Does nothing to a watch that is zeroed, or has failed to start. */
+/* Stops the thread. Does nothing if `w` is zeroed, or has failed to start. */
 void post_watch_stop(struct post_watch *w);
 
 #endif
