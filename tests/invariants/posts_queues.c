@@ -17,11 +17,14 @@ WRAP(post_measure);
 WRAP(post_pace_after);
 WRAP(post_excess);
 
+/* Counts releases and ended calls, either of which may make a queue urgent. */
+static unsigned accesses;
 static _Thread_local bool is_stopping;
 static _Thread_local const struct post_sender *self; /* NULL in other threads */
 /* The events of the current pass through the sender thread's loop. */
 static _Thread_local struct step_events {
-	bool has_outcome, lost_connection, has_ended, has_rival;
+	bool has_outcome, lost_connection, has_ended, has_rival, was_urgent;
+	unsigned accesses;
 	enum post_outcome outcome;
 	int64_t took_ms, probe_ms;
 	long long newest;
@@ -75,6 +78,8 @@ UNCHECKED bool __wrap_post_queue_release(struct post_queues *all,
 	bool has_grown = q->spool.at.last.mark.seq > q->at.last.mark.seq;
 	bool works = __real_post_queue_release(all, q);
 
+	step.accesses = ++accesses;
+	step.was_urgent = q->is_urgent;
 	INVARIANT(!q->held);
 	if (works) {
 		INVARIANT(!has_grown || q->fault_ms == 0);
@@ -88,6 +93,7 @@ UNCHECKED bool __wrap_post_queue_release(struct post_queues *all,
 
 void __wrap_post_queue_describe(const struct post_queue *q, struct buf *out)
 {
+	accesses++;
 	check_queues(q->all);
 	__real_post_queue_describe(q, out);
 }
@@ -121,12 +127,23 @@ bool __wrap_post_may_reuse(const struct post_delivery *d)
 	return __real_post_may_reuse(d);
 }
 
+/* An urgent batch resets the backoff, and ends the queue's urgency unless
+ * another thread has renewed it. */
+static void check_urgency(struct post_queue *q)
+{
+	INVARIANT(!step.was_urgent || self->pace.retry_ms == 0);
+	mutex_lock(&q->all->mu);
+	INVARIANT(!q->is_urgent || q->callers > 0 || accesses != step.accesses);
+	mutex_unlock(&q->all->mu);
+}
+
 /* A new connection starts with a single batch. */
 enum post_outcome __wrap_post_deliver(struct post_delivery *d,
 				      struct bytes posts)
 {
 	INVARIANT(self->window.count == 1 && self->incarnation != 0);
 	step.newest = self->window.flights[self->window.oldest].newest;
+	check_urgency(self->queue);
 	step.outcome = __real_post_deliver(d, posts);
 	step.has_outcome = true;
 	return step.outcome;
