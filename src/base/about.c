@@ -13,7 +13,7 @@
 /* Returns the size of the character at text, or 0 if it is not allowed. U+0080
  * to U+00BF and U+2000 to U+207F hold controls, quotes and bidirectional
  * overrides. */
-static size_t letter_bytes(const char *text, size_t n)
+static size_t allowed_char_size(const char *text, size_t n)
 {
 	const unsigned char *p = (const unsigned char *)text;
 	size_t bytes;
@@ -26,34 +26,35 @@ static size_t letter_bytes(const char *text, size_t n)
 	return bytes;
 }
 
-static const char *word_fault(const char *text, size_t n)
+static const char *validate_word(const char *text, size_t n)
 {
 	for (size_t at = 0, bytes; at < n; at += bytes) {
 		if (typed_blank(text + at, n - at) > 0)
 			return "blanks are not allowed";
-		bytes = letter_bytes(text + at, n - at);
+		bytes = allowed_char_size(text + at, n - at);
 		if (bytes == 0)
 			return "use letters, digits and . - _ : / @ +";
 	}
 	return NULL;
 }
 
-static const char *name_fault(const char *name, size_t n)
+static const char *validate_name(const char *name, size_t n)
 {
 	if (n > ABOUT_NAME_MAX)
 		return "it is too long";
 	if (name[0] == '-')
 		return "it must not begin with '-'";
-	return word_fault(name, n);
+	return validate_word(name, n);
 }
 
 const char *about_name_fault(const char *name)
 {
-	return name_fault(name, strlen(name));
+	return validate_name(name, strlen(name));
 }
 
-/* `tag` points into `tags`, and has n bytes. */
-static const char *tag_fault(const char *tags, const char *tag, size_t n)
+/* Returns why the n-byte `tag` is invalid, or NULL. `tag` points into the list
+ * `tags`, whose earlier entries must not have the same key. */
+static const char *validate_tag(const char *tags, const char *tag, size_t n)
 {
 	size_t key = strcspn(tag, "=,");
 	const char *fault;
@@ -63,8 +64,9 @@ static const char *tag_fault(const char *tags, const char *tag, size_t n)
 	for (; tags < tag; tags += strcspn(tags, ",") + 1)
 		if (strncmp(tags, tag, key + 1) == 0)
 			return "a key is given twice";
-	fault = word_fault(tag, key);
-	return fault != NULL ? fault : word_fault(tag + key + 1, n - key - 1);
+	fault = validate_word(tag, key);
+	return fault != NULL ? fault
+			     : validate_word(tag + key + 1, n - key - 1);
 }
 
 const char *about_tags_fault(const char *tags)
@@ -77,7 +79,7 @@ const char *about_tags_fault(const char *tags)
 		return "they are too long";
 	for (;;) {
 		size_t n = strcspn(tag, ",");
-		const char *fault = tag_fault(tags, tag, n);
+		const char *fault = validate_tag(tags, tag, n);
 
 		if (fault != NULL || tag[n] == '\0')
 			return fault;
@@ -89,7 +91,7 @@ bool about_is_valid(const char *text)
 {
 	size_t n = strcspn(text, " ");
 
-	return name_fault(text, n) == NULL &&
+	return validate_name(text, n) == NULL &&
 	       (text[n] == '\0' || about_tags_fault(text + n + 1) == NULL);
 }
 

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 
-/* Bytes, without the NUL. */
+/* The longest name and the longest list of tags, in bytes without the NUL. */
 #define ABOUT_NAME_MAX 63
 #define ABOUT_TAGS_MAX 96
 #define ABOUT_MAX (ABOUT_NAME_MAX + 1 + ABOUT_TAGS_MAX)
@@ -25,9 +25,10 @@ const char *about_tags_fault(const char *tags);
 bool about_is_valid(const char *text);
 
 void about_join(const struct about *a, char out[ABOUT_MAX + 1]);
-/* These take valid texts. */
+/* Splits a text that about_is_valid accepts into its name and its tags. */
 struct about about_split(const char *text);
-/* Compares the names in two of them, like strcmp. */
+/* Compares the names in two "NAME TAGS" texts like strcmp, ignoring the
+ * tags. */
 int about_compare_names(const char *a, const char *b);
 void about_tags_json(const char *tags, struct buf *out);
 

@@ -1,4 +1,4 @@
-/* Arrays on the heap that grow by a rule of their owner. */
+/* Resizes heap arrays. The caller chooses each new capacity. */
 #ifndef BASE_ARRAY_H
 #define BASE_ARRAY_H
 
@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Gives the array `v` room for `n` items, and sets its capacity `cap`. Without
- * memory, it changes nothing and is false. It evaluates `n` twice. */
+/* Reallocates the array `v` for `n` items, and sets its capacity `cap`. When
+ * out of memory, it changes nothing and yields false. Evaluates `n` twice. */
 #define ARRAY_RESIZE(v, cap, n) \
 	(array_realloc(&(v), (v), (n) * sizeof *(v)) && ((cap) = (n), true))
 

@@ -9,7 +9,8 @@ static inline uint64_t big_endian(const uint8_t *at, size_t n)
 {
 	uint64_t v = 0;
 
-#pragma GCC unroll 8 /* so that it becomes one load */
+/* Unrolling lets the compiler turn the loop into a single load. */
+#pragma GCC unroll 8
 	for (size_t i = 0; i < n; i++)
 		v = v << 8 | at[i];
 	return v;

@@ -26,7 +26,9 @@ const char *file_key_encode(const char *text, char out[TOPIC_MAX + 1])
 		bool escape = needs_escape(name, p) || strncmp(p, MARK, 2) == 0;
 
 		needed |= needs_escape(name, p);
-		n -= in_run && (escape || *p == '>'); /* reopens the run */
+		/* Drop the '=' that closed the previous escape, so that the
+		 * escape can continue. */
+		n -= in_run && (escape || *p == '>');
 		if (escape)
 			n += (size_t)snprintf(key + n, sizeof key - n,
 					      "%s%02X=", in_run ? "" : MARK,

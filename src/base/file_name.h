@@ -1,5 +1,6 @@
-/* Names of files in keys. A run of bytes that a key cannot hold is written as
- * +=HEX=, so "file~a b" becomes "file~a+=20=b". Pure. */
+/* Converts between file names and the keys under which files are shared. Bytes
+ * that a key cannot hold are escaped as +=HEX=, so "file~a b" becomes
+ * "file~a+=20=b". Pure. */
 #ifndef BASE_FILE_NAME_H
 #define BASE_FILE_NAME_H
 
@@ -9,8 +10,9 @@
  * Returns `text` unchanged if it needs no encoding, would be too long, or has
  * the path component . or .. */
 const char *file_key_encode(const char *text, char out[TOPIC_MAX + 1]);
-/* Returns the name in a file's valid key; it points into `out`. Decodes only
- * what file_key_encode writes, so no key can hide a slash or a NUL. */
+/* Decodes the file name in a valid file key; the result points into `out`. It
+ * accepts only escapes that file_key_encode writes, so no key can hide a slash
+ * or a NUL. */
 const char *file_key_name(const char *key, size_t n, char out[TOPIC_MAX + 1]);
 
 #endif

@@ -11,16 +11,17 @@ struct hash128 {
 };
 
 struct hash128_secret {
-	uint64_t words[24]; /* random */
+	uint64_t words[24]; /* the hash key; fill it with random bits */
 };
 
 struct hash128 hash128_of(const struct hash128_secret *secret, const void *data,
 			  size_t n);
-/* Computes the same with AVX2. hash128_of calls it where that is available. */
+/* The AVX2 version of hash128_of, which calls it if the processor has AVX2. */
 struct hash128 hash128_avx2(const struct hash128_secret *secret,
 			    const void *data, size_t n);
-/* XXH3 of 64 bits without a key, which is the same on every machine. Collisions
- * can be forged, so a digest must verify whatever it has matched. */
+/* Returns the unkeyed 64-bit XXH3, which is the same on every machine.
+ * Collisions can be forged, so confirm each match with a cryptographic
+ * digest. */
 uint64_t hash64_of(const void *data, size_t n);
 
 #endif

@@ -21,12 +21,12 @@ static const uint8_t values[256] = { VALUES64(0), VALUES64(64), VALUES64(128),
 static const char digits[] =
 	"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-static inline uint32_t value_of(char c)
+static inline uint32_t base64_digit_value(char c)
 {
 	return values[(uint8_t)c];
 }
 
-/* n is 1 to 3. */
+/* Encodes n bytes (1 to 3) as four base64 characters, padded with '='. */
 static inline void encode_group(const uint8_t *in, size_t n, char *out)
 {
 	unsigned second = n > 1 ? in[1] : 0, third = n > 2 ? in[2] : 0;
@@ -40,13 +40,14 @@ static inline void encode_group(const uint8_t *in, size_t n, char *out)
 
 static inline void decode_group(const char *in, size_t n, uint8_t *out)
 {
-	uint32_t second = value_of(in[1]), third = value_of(in[2]);
+	uint32_t second = base64_digit_value(in[1]),
+		 third = base64_digit_value(in[2]);
 
-	out[0] = (uint8_t)(value_of(in[0]) << 2 | second >> 4);
+	out[0] = (uint8_t)(base64_digit_value(in[0]) << 2 | second >> 4);
 	if (n > 1)
 		out[1] = (uint8_t)(second << 4 | third >> 2);
 	if (n > 2)
-		out[2] = (uint8_t)(third << 6 | value_of(in[3]));
+		out[2] = (uint8_t)(third << 6 | base64_digit_value(in[3]));
 }
 
 void payload64_encode(const void *bytes, size_t n, char *out)
@@ -75,7 +76,7 @@ size_t payload64_scan(const char *text, size_t n, size_t *bytes)
 {
 	size_t count = VECTORIZED(count_digits(text, n)), whole, rest;
 
-	while (count < n && value_of(text[count]) != NO_DIGIT)
+	while (count < n && base64_digit_value(text[count]) != NO_DIGIT)
 		count++;
 	rest = count % 4;
 	whole = count - rest;
@@ -83,7 +84,7 @@ size_t payload64_scan(const char *text, size_t n, size_t *bytes)
 	/* A last group needs its padding, and its unused bits must be 0. */
 	if (rest < 2 || n - whole < 4 || text[count] != '=' ||
 	    text[whole + 3] != '=' ||
-	    (value_of(text[count - 1]) & (rest == 2 ? 15 : 3)) != 0)
+	    (base64_digit_value(text[count - 1]) & (rest == 2 ? 15 : 3)) != 0)
 		return whole;
 	*bytes += rest - 1;
 	return whole + 4;

@@ -13,7 +13,8 @@ static inline size_t payload64_size(size_t bytes)
 /* Writes payload64_size(n) characters, and no NUL. */
 void payload64_encode(const void *bytes, size_t n, char *out);
 void payload64_add(struct buf *b, const void *bytes, size_t n);
-/* Appends the value of a JSON field `data`; for base64, also `encoding`. */
+/* Appends the bytes as a JSON string. With `base64`, it encodes them, and also
+ * appends the member "encoding":"base64". */
 void payload64_json(struct buf *b, const void *bytes, size_t n, bool base64);
 /* Returns the length of the longest valid base64 that the text begins with, and
  * in *bytes its decoded size. */

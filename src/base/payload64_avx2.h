@@ -39,7 +39,8 @@ AVX2 void encode_block(const uint8_t *in, char *out)
 	    (_mm256_srli_epi32(v, 4) & _mm256_set1_epi32(0x3f00)) |
 	    (_mm256_slli_epi32(v, 10) & _mm256_set1_epi32(0x3f0000)) |
 	    (_mm256_slli_epi32(v, 24) & _mm256_set1_epi32(0x3f000000));
-	/* 0: upper case; 1: lower case; from 2 on: one kind for each value. */
+	/* Compute each digit's index into `offsets`: 0 for A-Z, 1 for a-z, and
+	 * 2 to 13 for 0-9, '+' and '/'. */
 	kind = _mm256_sub_epi8(_mm256_subs_epu8(v, EACH(51)),
 			       _mm256_cmpgt_epi8(v, EACH(25)));
 	_mm256_storeu_si256(
@@ -57,7 +58,9 @@ AVX2 void decode_block(const char *in, uint8_t *out)
 	__m256i v = _mm256_loadu_si256((const void *)in);
 
 	v = _mm256_add_epi8(v, _mm256_shuffle_epi8(offsets, high_nibbles(v)));
-	v = _mm256_min_epu8(v, EACH(63)); /* '/' has the offset of '+' */
+	/* '/' shares its high nibble with '+', and so came out as 66. Clamp it
+	 * to 63. */
+	v = _mm256_min_epu8(v, EACH(63));
 	v = _mm256_maddubs_epi16(v, _mm256_set1_epi16(1 << 8 | 1 << 6));
 	v = _mm256_madd_epi16(v, _mm256_set1_epi32(1 << 16 | 1 << 12));
 	v = _mm256_permutevar8x32_epi32(
@@ -67,7 +70,8 @@ AVX2 void decode_block(const char *in, uint8_t *out)
 	_mm_storel_epi64((void *)(out + 16), _mm256_extracti128_si256(v, 1));
 }
 
-/* A group is 3 bytes or 4 digits. */
+/* Encodes groups of 3 bytes as 4 digits each. Returns how many groups it has
+ * encoded: all, or 0 if there are fewer than 8. */
 AVX2 size_t encode_groups(const uint8_t *in, size_t groups, char *out)
 {
 	if (groups < 8)
@@ -88,8 +92,10 @@ AVX2 size_t decode_groups(const char *in, size_t groups, uint8_t *out)
 	return groups;
 }
 
-/* A character is a digit if both of its nibbles are in one class. 1: + and /;
- * 2: 0 to 9; 4: A to O in either case; 8: P to Z. */
+/* Counts the leading base64 digits, in whole blocks of 32 characters. Each
+ * nibble maps to a mask of classes, and a character is a digit if its two masks
+ * overlap. The classes are 1: + and /; 2: 0 to 9; 4: A to O in either case; 8:
+ * P to Z in either case. */
 AVX2 size_t count_digits(const char *text, size_t n)
 {
 	const __m256i by_low = TABLE(10, 14, 14, 14, 14, 14, 14, 14, 14, 14, 12,

@@ -21,9 +21,9 @@ static size_t word_length(const char *text, size_t n)
 	return dot != NULL ? (size_t)(dot - text) : n;
 }
 
-/* None of the allowed characters needs an escape in JSON, a shell or a
- * terminal. */
-static const char *character_fault(unsigned char c, enum syntax syntax)
+/* Returns why a topic cannot contain the character, or NULL. None of the
+ * allowed characters needs an escape in JSON, a shell or a terminal. */
+static const char *validate_character(unsigned char c, enum syntax syntax)
 {
 	if (c == ' ' || c == '\t')
 		return "no blanks are allowed in a topic: separate words with "
@@ -46,7 +46,8 @@ static const char *character_fault(unsigned char c, enum syntax syntax)
 	       "+ =";
 }
 
-static const char *fault(const char *text, size_t n, enum syntax syntax)
+static const char *validate_topic(const char *text, size_t n,
+				  enum syntax syntax)
 {
 	size_t at = syntax == KEY_PATTERN ? topic_file_prefix(text, n) : 0;
 	const char *why = NULL;
@@ -63,14 +64,16 @@ static const char *fault(const char *text, size_t n, enum syntax syntax)
 		for (size_t i = 0; i < len && why == NULL; i++)
 			if (syntax != KEY_PATTERN || text[at + i] != '>' ||
 			    at + i + 1 < n)
-				why = character_fault(
+				why = validate_character(
 					(unsigned char)text[at + i], syntax);
 	}
 	return why;
 }
 
-/* Words of letters and digits, in one pass: each message is checked. */
-static bool is_simple(const char *text, size_t n)
+/* Returns whether the text is just letters and digits with single dots between
+ * them. This is a fast path, because the topic of every message is
+ * validated. */
+static bool is_alphanumeric_topic(const char *text, size_t n)
 {
 	char last = '.';
 
@@ -86,9 +89,9 @@ static bool is_simple(const char *text, size_t n)
 
 const char *topic_fault(const char *text, size_t n)
 {
-	return n <= TOPIC_MAX && is_simple(text, n)
+	return n <= TOPIC_MAX && is_alphanumeric_topic(text, n)
 		       ? NULL
-		       : fault(text, n, NO_PATTERN);
+		       : validate_topic(text, n, NO_PATTERN);
 }
 
 /* Moves *filter to its next pattern and returns the length; 0 at the end. */
@@ -98,24 +101,24 @@ static size_t next_pattern(const char **filter)
 	return strcspn(*filter, BLANKS);
 }
 
-static const char *filter_fault(const char *filter, enum syntax syntax)
+static const char *validate_filter(const char *filter, enum syntax syntax)
 {
 	const char *why = NULL;
 
 	for (size_t n; why == NULL && (n = next_pattern(&filter)) > 0;
 	     filter += n)
-		why = fault(filter, n, syntax);
+		why = validate_topic(filter, n, syntax);
 	return why;
 }
 
 const char *topic_filter_fault(const char *filter)
 {
-	return filter_fault(filter, TOPIC_PATTERN);
+	return validate_filter(filter, TOPIC_PATTERN);
 }
 
 const char *topic_key_filter_fault(const char *filter)
 {
-	return filter_fault(filter, KEY_PATTERN);
+	return validate_filter(filter, KEY_PATTERN);
 }
 
 const char *topic_file_filter_fault(const char *filter)
@@ -128,11 +131,11 @@ const char *topic_file_filter_fault(const char *filter)
 	return topic_key_filter_fault(filter);
 }
 
-static const char *filter_add(char filter[TOPIC_FILTER_MAX],
-			      const char *pattern, enum syntax syntax)
+static const char *append_pattern(char filter[TOPIC_FILTER_MAX],
+				  const char *pattern, enum syntax syntax)
 {
 	size_t used = strlen(filter), n = strlen(pattern);
-	const char *why = fault(pattern, n, syntax);
+	const char *why = validate_topic(pattern, n, syntax);
 
 	if (why != NULL)
 		return why;
@@ -146,13 +149,13 @@ static const char *filter_add(char filter[TOPIC_FILTER_MAX],
 
 const char *topic_filter_add(char filter[TOPIC_FILTER_MAX], const char *pattern)
 {
-	return filter_add(filter, pattern, TOPIC_PATTERN);
+	return append_pattern(filter, pattern, TOPIC_PATTERN);
 }
 
 const char *topic_key_filter_add(char filter[TOPIC_FILTER_MAX],
 				 const char *pattern)
 {
-	return filter_add(filter, pattern, KEY_PATTERN);
+	return append_pattern(filter, pattern, KEY_PATTERN);
 }
 
 const char *topic_filter_warning(const char *filter)
@@ -167,7 +170,8 @@ const char *topic_filter_warning(const char *filter)
 	return NULL;
 }
 
-static bool matches(const char *pattern, size_t m, const char *topic, size_t n)
+static bool pattern_matches(const char *pattern, size_t m, const char *topic,
+			    size_t n)
 {
 	size_t p = topic_file_prefix(pattern, m),
 	       t = topic_file_prefix(topic, n);
@@ -195,12 +199,12 @@ bool topic_passes(const char *filter, const char *topic, size_t n)
 	bool passes = *filter == '\0' && topic_file_prefix(topic, n) == 0;
 
 	for (size_t m; !passes && (m = next_pattern(&filter)) > 0; filter += m)
-		passes = matches(filter, m, topic, n);
+		passes = pattern_matches(filter, m, topic, n);
 	return passes;
 }
 
 /* Returns whether some key can match both patterns. */
-static bool overlap(const char *a, size_t m, const char *b, size_t n)
+static bool patterns_overlap(const char *a, size_t m, const char *b, size_t n)
 {
 	size_t i = topic_file_prefix(a, m), k = topic_file_prefix(b, n);
 
@@ -222,7 +226,8 @@ bool topic_filter_overlaps(const char *filter, const char *others)
 	for (size_t m, n; (m = next_pattern(&filter)) > 0; filter += m) {
 		const char *p = others;
 
-		while ((n = next_pattern(&p)) > 0 && !overlap(filter, m, p, n))
+		while ((n = next_pattern(&p)) > 0 &&
+		       !patterns_overlap(filter, m, p, n))
 			p += n;
 		if (n == 0)
 			return false;
@@ -251,7 +256,7 @@ static bool has_pattern(const char *filter, const char *pattern, size_t n)
 	return false;
 }
 
-static bool has_patterns(const char *filter, const char *patterns)
+static bool has_all_patterns(const char *filter, const char *patterns)
 {
 	for (size_t n; *patterns != '\0'; patterns += n + (n == 0)) {
 		n = strcspn(patterns, " ");
@@ -263,5 +268,5 @@ static bool has_patterns(const char *filter, const char *patterns)
 
 bool topic_filters_equal(const char *a, const char *b)
 {
-	return has_patterns(a, b) && has_patterns(b, a);
+	return has_all_patterns(a, b) && has_all_patterns(b, a);
 }

@@ -1,65 +1,66 @@
-/* Text as people type and save it -> the text they mean.
+/* Cleans up text that users have typed or pasted, and splits commands into
+ * words.
  *
- * Word processors, phones and web pages put blanks in that are no blanks, and
- * quotes that quote nothing; they are not seen, and would make another path or
- * another command of it. Pure.
- */
+ * Word processors, phones and web pages insert Unicode spaces and typographic
+ * quotes. Users hardly see them, but they would change a path or a command.
+ * Pure. */
 #ifndef BASE_TYPED_H
 #define BASE_TYPED_H
 
 #include "base/buf.h"
 
-/* Bytes of the blank that the n bytes at p begin with: of any kind or width, a
- * line end or a byte order mark. 0: something else is there. */
+/* Returns the size in bytes of the whitespace character at p, or 0 if there is
+ * none. Unicode spaces, line ends and the byte order mark count too. */
 size_t typed_blank(const char *p, size_t n);
-/* Takes blanks off both ends. */
+/* Removes ASCII and Unicode whitespace from both ends of the text. */
 void typed_trim(const char **p, size_t *n);
 
-/* Overwrites with spaces the byte order marks and other blanks beyond ASCII
- * that begin a line. Returns whether there was one. */
+/* Replaces byte order marks and non-ASCII whitespace at the start of each line
+ * with spaces. Returns whether it replaced any. */
 bool typed_unmark(char *text, size_t n);
 /* Returns whether a text is UTF-16, with or without a byte order mark. */
 bool typed_is_utf16(const char *p, size_t n);
 #define TYPED_UTF16 "is UTF-16: save it as UTF-8"
-/* Returns that, or the same about a mark, for a text that is taken byte for
- * byte. NULL: it has neither fault. */
+/* Returns an error message if the text is UTF-16 or begins with a byte order
+ * mark, and otherwise NULL. */
 const char *typed_encoding_fault(const char *p, size_t n);
 
 /* Returns the ASCII equivalent of the quote at p, and its size in *bytes.
  * Returns NUL if there is no quote. */
 char typed_quote(const char *p, size_t n, size_t *bytes);
-/* Do they begin with a dash that only looks like a '-'? Word processors make
- * one of the two in front of an option. */
+/* Returns whether the text begins with a Unicode dash that resembles '-'. Word
+ * processors turn the "--" of an option into such a dash. */
 bool typed_dash(const char *p, size_t n);
 
-/* A value without the blanks and the pair of quotes around it, and without a
- * comment behind it: that begins with a ';' behind a blank, or with a '#'
- * between two. */
+/* Appends a configuration value to `out`, without surrounding whitespace,
+ * enclosing quotes and a trailing comment. A comment begins with a ';' after
+ * whitespace, or with a '#' that has whitespace on both sides. */
 void typed_value(const char *text, struct buf *out);
-/* The same for a command (command_split), whose quotes are part of it: plain
- * ones come out, and what stands between them is no comment. Returns what a
- * shell would do with it and we do not, as a sentence; NULL: nothing. */
+/* Appends a command to `out`, cleaned up for command_split: typographic quotes
+ * become ASCII quotes, and a comment outside quotes is removed. Returns a
+ * warning about a likely mistake, such as shell syntax, or NULL. */
 const char *typed_command(const char *text, struct buf *out);
 
-/* A command as a configuration holds it -> the words of an argv, without a
- * shell.
+/* Splitting a configured command into an argv, without a shell.
  *
- * Blanks separate words. Between single quotes everything is kept as it is;
- * between double quotes a backslash takes the quote or backslash behind it as
- * it is, elsewhere any character. $, *, | and > mean nothing here. Pure.
- */
-/* with its NUL; what is longer belongs in a script */
+ * Blanks separate words. Text in single quotes is literal. In double quotes, a
+ * backslash escapes only '"' and itself; outside quotes it escapes any
+ * character. $, *, | and > have no special meaning. */
+/* The longest command, including the NUL. A longer one belongs in a script. */
 #define COMMAND_MAX 1024
-#define COMMAND_WORDS_MAX (COMMAND_MAX / 2) /* a blank behind each */
+/* Each word takes at least two bytes: a character and a separator. */
+#define COMMAND_WORDS_MAX (COMMAND_MAX / 2)
 
 struct command {
-	char *argv[COMMAND_WORDS_MAX + 1]; /* into text; NULL behind the last */
-	size_t argc;                       /* at least 1 */
+	/* NULL-terminated; the strings point into `text`. */
+	char *argv[COMMAND_WORDS_MAX + 1];
+	size_t argc; /* the number of words, at least 1 */
 	char text[COMMAND_MAX];
 };
 
-/* ERR_SYNTAX: a quote without its other half, a backslash before nothing, or
- * no program; ERR_TOO_LONG. Then c holds nothing of use. */
+/* Splits the text into c->argv. Returns ERR_SYNTAX for an unclosed quote, a
+ * trailing backslash or an empty command, and ERR_TOO_LONG beyond COMMAND_MAX.
+ * After an error, *c is undefined. */
 enum err MUST_CHECK command_split(const char *text, struct command *c);
 
 #endif

@@ -10,7 +10,7 @@
 static const char digits[] = "0123456789.";
 
 /* Rewrites an IPv6 address in canonical form, so that texts can be compared. */
-static void make_canonical(char host[HOST_MAX])
+static void canonicalize_ipv6(char host[HOST_MAX])
 {
 	char text[INET6_ADDRSTRLEN];
 	uint8_t ip[16];
@@ -49,7 +49,7 @@ enum err config_hostport(const char *text, bool allow_zero, char host[HOST_MAX],
 	if (err != ERR_OK)
 		return err;
 	if (bracketed)
-		make_canonical(h);
+		canonicalize_ipv6(h);
 	if (!host_valid(h, bracketed))
 		return ERR_SYNTAX;
 	memcpy(host, h, strlen(h) + 1);
@@ -57,14 +57,14 @@ enum err config_hostport(const char *text, bool allow_zero, char host[HOST_MAX],
 	return ERR_OK;
 }
 
-static bool has_other_letters(const char *text)
+static bool has_non_ascii(const char *text)
 {
 	while (*text != '\0' && (unsigned char)*text < 0x80)
 		text++;
 	return *text != '\0';
 }
 
-static bool is_word(const char *text, const char *const *words)
+static bool is_in_word_list(const char *text, const char *const *words)
 {
 	while (*words != NULL && ascii_casecmp(text, *words) != 0)
 		words++;
@@ -72,7 +72,7 @@ static bool is_word(const char *text, const char *const *words)
 }
 
 /* Returns a hint for an invalid address with one colon or brackets, or "". */
-static const char *part_cure(const char *text, const char *port)
+static const char *host_or_port_hint(const char *text, const char *port)
 {
 	static const char *const any[] = { "*", "", "any", "all", NULL };
 	size_t n = (size_t)(port - 1 - text);
@@ -85,7 +85,7 @@ static const char *part_cure(const char *text, const char *port)
 		return "";
 	memcpy(host, text, n);
 	host[n] = '\0';
-	if (is_word(host, any))
+	if (is_in_word_list(host, any))
 		return "write 0.0.0.0 or [::] for all addresses of a machine";
 	if (strspn(host, digits) == n && !host_valid(host, false))
 		return "an IPv4 address is four numbers up to 255, without "
@@ -104,13 +104,13 @@ const char *config_hostport_cure(const char *text)
 		return "";
 	if (strpbrk(text, ";#") != NULL)
 		return CONFIG_COMMENT_CURE;
-	if (is_word(text, none))
+	if (is_in_word_list(text, none))
 		return "leave it empty to disable it";
 	if (strstr(text, "://") != NULL)
 		return "that is a URL: use only the part after ://";
 	if (strpbrk(text, " ,/") != NULL)
 		return "expected one address, without spaces or a path";
-	if (has_other_letters(text))
+	if (has_non_ascii(text))
 		return "use the ASCII form (xn--) of an internationalized name";
 	if (strchr(text, '%') != NULL)
 		return "link-local addresses, which need a zone like %eth0, "
@@ -124,5 +124,5 @@ const char *config_hostport_cure(const char *text)
 		return "the host is missing, like 127.0.0.1:5345";
 	if (colon == NULL || (bracketed && strstr(text, "]:") == NULL))
 		return "the port is missing: append one, like :5345";
-	return part_cure(text, strrchr(text, ':') + 1);
+	return host_or_port_hint(text, strrchr(text, ':') + 1);
 }

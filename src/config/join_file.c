@@ -46,7 +46,8 @@ void join_format_keys(const struct keyring *keys, const char *prefix,
 	crypto_wipe(text, sizeof text);
 }
 
-static void format_check(const char *text, size_t n, char out[CHECK_BYTES + 1])
+static void format_checksum_line(const char *text, size_t n,
+				 char out[CHECK_BYTES + 1])
 {
 	snprintf(out, CHECK_BYTES + 1, "check %s\n",
 		 hash_text(hash_of(text, n)).s);
@@ -62,12 +63,12 @@ void join_format(const struct config *c, const struct keyring *keys,
 		buf_fmt(out, "seed %s\n",
 			hostport_text(c->seeds[i].host, c->seeds[i].port).s);
 	join_format_keys(keys, "key ", out);
-	format_check(out->data, out->len, check);
+	format_checksum_line(out->data, out->len, check);
 	buf_str(out, check);
 }
 
 /* Removes CRs, indentation, empty lines, comments and a byte order mark. */
-static void normalize(const struct buf *text, struct buf *out)
+static void normalize_lines(const struct buf *text, struct buf *out)
 {
 	for (size_t at = 0; at < text->len;) {
 		const char *line = text->data + at;
@@ -83,7 +84,7 @@ static void normalize(const struct buf *text, struct buf *out)
 	}
 }
 
-static const char *verify(struct buf *text)
+static const char *verify_header_and_checksum(struct buf *text)
 {
 	size_t body = text->len > CHECK_BYTES ? text->len - CHECK_BYTES : 0;
 	char check[CHECK_BYTES + 1];
@@ -99,7 +100,7 @@ static const char *verify(struct buf *text)
 		       "in quotes if it is in a variable";
 	if (strncmp(text->data, HEADER, strlen(HEADER)) != 0)
 		return "unsupported join file version; upgrade this machine";
-	format_check(text->data, body, check);
+	format_checksum_line(text->data, body, check);
 	if (strcmp(text->data + body, check) != 0)
 		return "the join file is damaged or incomplete; copy it again";
 	return NULL;
@@ -137,10 +138,10 @@ bool join_parse(const struct buf *text, struct config *c, struct keyring *keys,
 	const char *reason;
 	bool ok;
 
-	normalize(text, &clean);
+	normalize_lines(text, &clean);
 	reason = typed_is_utf16(text->data, text->len)
 			 ? "the join file " TYPED_UTF16
-			 : verify(&clean);
+			 : verify_header_and_checksum(&clean);
 	if (reason != NULL)
 		buf_str(why, reason);
 	ok = reason == NULL && parse_lines(clean.data, c, keys, why);

@@ -11,7 +11,7 @@
 
 /* Appends HOST or HOST:PORT to the seeds of c. */
 bool join_add_seed(struct config *c, const char *host, struct buf *why);
-/* One line for each key, after the prefix. */
+/* Appends one line for each network key: `prefix`, and the key in base64. */
 void join_format_keys(const struct keyring *keys, const char *prefix,
 		      struct buf *out);
 void join_format(const struct config *c, const struct keyring *keys,

@@ -13,7 +13,7 @@
 
 /* Keeps only letters and digits, in lower case: SEEDPEER__LOG_LEVEL becomes
  * seedpeerloglevel. A truncated text is too long to match any name. */
-static void squash(const char *text, char out[NAME_MAX_BYTES])
+static void copy_lowercase_alnum(const char *text, char out[NAME_MAX_BYTES])
 {
 	size_t n = 0;
 
@@ -27,7 +27,7 @@ static void squash(const char *text, char out[NAME_MAX_BYTES])
 }
 
 /* Returns the Levenshtein distance. */
-static size_t distance(const char *a, const char *b)
+static size_t edit_distance(const char *a, const char *b)
 {
 	size_t row[NAME_MAX_BYTES], n = strlen(b);
 
@@ -52,28 +52,31 @@ size_t near_edits(const char *typed, const char *name)
 	char a[NAME_MAX_BYTES] = "", b[NAME_MAX_BYTES] = "";
 	size_t edits, i = 0;
 
-	squash(typed, a);
-	squash(name, b);
+	copy_lowercase_alnum(typed, a);
+	copy_lowercase_alnum(name, b);
 	while (a[i] != '\0' && a[i] == b[i])
 		i++;
 	if (a[i] != '\0' && b[i] != '\0' && a[i] == b[i + 1] &&
 	    a[i + 1] == b[i] && strcmp(a + i + 2, b + i + 2) == 0)
 		return 1; /* two letters are swapped */
-	edits = distance(a, b);
+	edits = edit_distance(a, b);
 	return edits <= (strlen(b) >= 7 ? 2U : 1U) ? edits : SIZE_MAX;
 }
 
-/* Allows one edit for every five of the name's `own` letters, two at most. */
-static bool is_near(const char *typed, const char *name, size_t own)
+/* Returns whether `typed` is within one edit of `name` for every five of its
+ * letters, two edits at most. `own` is the name's length without the common
+ * prefix. */
+static bool is_likely_typo(const char *typed, const char *name, size_t own)
 {
 	size_t allowed = own >= 10 ? 2 : own >= 5 ? 1 : 0;
 
-	return distance(typed, name) <= allowed;
+	return edit_distance(typed, name) <= allowed;
 }
 
 /* Finds a key by its exact name, without or with the section, or else by a
  * near match of section and name. */
-static const struct config_key *find(const char *prefix, const char *typed)
+static const struct config_key *find_intended_key(const char *prefix,
+						  const char *typed)
 {
 	char name[NAME_MAX_BYTES], whole[2 * NAME_MAX_BYTES];
 
@@ -83,10 +86,11 @@ static const struct config_key *find(const char *prefix, const char *typed)
 
 			snprintf(whole, sizeof whole, "%s%s%s", prefix,
 				 pass == 0 ? "" : k->section, k->name);
-			squash(whole, name);
+			copy_lowercase_alnum(whole, name);
 			if (pass < 2 ? strcmp(typed, name) == 0
-				     : is_near(typed, name,
-					       strlen(name) - strlen(prefix)))
+				     : is_likely_typo(typed, name,
+						      strlen(name) -
+							      strlen(prefix)))
 				return k;
 		}
 	return NULL;
@@ -98,12 +102,12 @@ const struct config_key *config_key_near(const char *section, const char *name)
 	const struct config_key *k;
 
 	snprintf(whole, sizeof whole, "%.60s%.60s", section, name);
-	squash(whole, typed);
-	k = find("", typed);
+	copy_lowercase_alnum(whole, typed);
+	k = find_intended_key("", typed);
 	if (k != NULL)
 		return k;
-	squash(name, typed);
-	return find("", typed);
+	copy_lowercase_alnum(name, typed);
+	return find_intended_key("", typed);
 }
 
 bool config_find_near(const char *name, char setting[CONFIG_SETTING_MAX])
@@ -122,17 +126,17 @@ const struct config_key *config_key_near_variable(const char *variable)
 
 	if (ascii_ncasecmp(variable, PREFIX, 4) != 0)
 		return NULL;
-	squash(variable, typed);
-	return find(PREFIX, typed);
+	copy_lowercase_alnum(variable, typed);
+	return find_intended_key(PREFIX, typed);
 }
 
 const char *config_section_near(const char *name)
 {
 	char typed[NAME_MAX_BYTES];
 
-	squash(name, typed);
+	copy_lowercase_alnum(name, typed);
 	for (size_t i = 0; i < config_section_count; i++)
-		if (distance(typed, config_sections[i].name) <= 1)
+		if (edit_distance(typed, config_sections[i].name) <= 1)
 			return config_sections[i].name;
 	return NULL;
 }

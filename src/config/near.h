@@ -4,8 +4,9 @@
 
 #include <stddef.h>
 
-/* Returns the number of edits between them, or SIZE_MAX if those are too many
- * for a typing mistake. Only letters and digits count, in either case. */
+/* Returns the edit distance between `typed` and `name`, or SIZE_MAX if it is
+ * too large for a typo. Ignores case, and everything except letters and
+ * digits. */
 size_t near_edits(const char *typed, const char *name);
 
 #endif

@@ -1,5 +1,5 @@
-/* The list of seeds by which a local client and a daemon recognize each other.
- */
+/* Prints and compares lists of seeds. A local client and a daemon use them to
+ * check that they belong to the same network. */
 #include "config/config.h"
 
 #include "base/ascii.h"
@@ -14,7 +14,8 @@ void config_seeds_print(const struct config *c, struct buf *out)
 			hostport_text(s->host, s->port).s);
 }
 
-static bool is_named(const struct config_seed *s, const char *word, size_t n)
+static bool seed_has_hostport(const struct config_seed *s, const char *word,
+			      size_t n)
 {
 	struct hostport_text t = hostport_text(s->host, s->port);
 
@@ -30,7 +31,7 @@ bool config_seeds_meet(const struct config *c, const char *list, size_t n)
 		size_t len = blank != NULL ? (size_t)(blank - word) : n - at;
 
 		for (size_t i = 0; i < c->seed_count; i++)
-			if (is_named(&c->seeds[i], word, len))
+			if (seed_has_hostport(&c->seeds[i], word, len))
 				return true;
 		at += len + 1;
 	}

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void convert(const cJSON *item, struct answer_field *f)
+static void json_item_to_field(const cJSON *item, struct answer_field *f)
 {
 	if (item == NULL)
 		return;
@@ -37,7 +37,8 @@ struct answer_field answer_field(const char *text, const char *name)
 		if (json == NULL)
 			next = text + 1;
 		else
-			convert(cJSON_GetObjectItemCaseSensitive(json, name),
+			json_item_to_field(
+				cJSON_GetObjectItemCaseSensitive(json, name),
 				&f);
 		cJSON_Delete(json);
 	}

@@ -8,15 +8,17 @@
 
 struct answer_field {
 	bool found;
-	uint64_t number; /* 0 unless it is a positive number */
-	/* A string, "true", "false", or the keys of an object with spaces
-	 * between them. It is cut if it is too long. */
+	/* The field's value if it is a positive number, else 0. */
+	uint64_t number;
+	/* The field's value as text: a string, "true", "false", or an object's
+	 * keys separated by spaces. Longer text is truncated. */
 	char s[1024];
 };
 
 struct answer_field answer_field(const char *text, const char *name);
-/* Returns whether the field is there, and its `s` is that value. */
+/* Returns whether the JSON text has the field `name` with the given value. */
 bool answer_is(const char *text, const char *name, const char *value);
-bool answer_is_one_object(const char *text); /* and nothing else */
+/* Returns whether the whole text is exactly one JSON object. */
+bool answer_is_one_object(const char *text);
 
 #endif

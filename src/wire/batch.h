@@ -16,27 +16,38 @@
 
 struct batch_item {
 	uint32_t at; /* offset of the frame's header */
-	/* Offset of the user's data if the body has it verbatim, or 0. */
+	/* The offset of the payload in batch.bytes, or 0 if the payload is
+	 * escaped or encoded there. */
 	uint32_t data_at;
-	uint32_t data_bytes : 24, base64_at : 8; /* as in struct msg_message */
-	uint32_t topic_at : 24, topic_bytes : 8; /* counted from `at` */
+	/* The payload's decoded size, and the offset of its base64 text within
+	 * the frame (0 if none is known). */
+	uint32_t data_bytes : 24, base64_at : 8;
+	/* The topic's offset within the frame, and its length. */
+	uint32_t topic_at : 24, topic_bytes : 8;
 };
 
 struct batch {
 	atomic_uint refs;
-	uint32_t n;                  /* frames, at least 1 */
-	uint8_t flags, hops;         /* as all the headers have them */
-	char key[SIGN_KEY_TEXT + 1]; /* their verified signer, or "" */
-	bool signs_topics;           /* they also have signature2 */
-	bool expires;                /* some of the Messages may have a TTL */
-	bool awaited;                /* its publisher may ask for receipts */
-	struct identity run;         /* of Messages; unused for other types */
-	uint64_t first;              /* seq of the first Message */
-	uint8_t *bytes;              /* the frames */
-	struct batch_item items[];   /* n, and one that marks the end */
+	uint32_t n;          /* the number of frames, at least 1 */
+	uint8_t flags, hops; /* identical in every frame's header */
+	/* The verified public key that signed the messages, or "". */
+	char key[SIGN_KEY_TEXT + 1];
+	/* The messages also have `signature2`, which covers the topic. */
+	bool signs_topics;
+	bool expires; /* some of the Messages may have a TTL */
+	/* The publisher may ask for delivery receipts for these messages. */
+	bool awaited;
+	/* The publisher's run, if the frames are Messages. */
+	struct identity run;
+	uint64_t first; /* seq of the first Message */
+	uint8_t *bytes; /* the encoded frames, back to back */
+	/* One item for each frame, and a last one whose `at` is the total
+	 * size. */
+	struct batch_item items[];
 };
 
-/* Messages first .. last of a batch, or its only frame. */
+/* A part of a batch: the Messages with the sequence numbers first .. last, or
+ * the only frame of a batch of another type. */
 struct slice {
 	struct batch *batch;
 	uint64_t first, last;
@@ -48,7 +59,8 @@ struct slice {
 struct batch *batch_new(const uint8_t *bytes, const struct batch_item *items,
 			uint32_t n);
 struct batch *batch_hold(struct batch *b);
-void batch_release(struct batch *b); /* accepts NULL */
+/* Drops a reference, and frees the batch after the last one. Accepts NULL. */
+void batch_release(struct batch *b);
 
 static inline struct slice batch_all(struct batch *b)
 {
@@ -61,7 +73,7 @@ static inline const struct batch_item *batch_item(const struct batch *b,
 	return &b->items[seq - b->first];
 }
 
-/* The body of a Message, and its size. */
+/* Returns the frame body of the Message with that sequence number. */
 static inline const uint8_t *batch_body(const struct batch *b, uint64_t seq)
 {
 	return b->bytes + batch_item(b, seq)->at + FRAME_HEAD_BYTES;
@@ -99,8 +111,8 @@ static inline uint32_t slice_bytes(const struct slice *v)
 	       batch_item(v->batch, v->first)->at;
 }
 
-/* Cuts *v to its leading messages that all pass the filter (base/topic.h), or
- * all fail it. Returns whether they pass. */
+/* Returns whether the first message of *v passes the topic filter, and shortens
+ * *v to the leading messages with the same result. */
 bool slice_filter(struct slice *v, const char *filter);
 
 /* Sets the flags and hops in all headers. The batch must not be shared yet. */

@@ -1,5 +1,6 @@
-/* The reference to a file's content: the data "SIZE ID" of its record. The list
- * has the digest of each piece, and ID is the digest of the list. Pure. */
+/* A reference to a file's content, stored as the text "SIZE ID". Content is
+ * split into pieces of PIECE_BYTES. The piece list has the digest of each
+ * piece, and ID is the digest of that list. Pure. */
 #ifndef WIRE_FILE_REF_H
 #define WIRE_FILE_REF_H
 

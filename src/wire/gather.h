@@ -5,15 +5,18 @@
 
 #include "wire/batch.h"
 
-#define GATHER_MAX 704 /* Messages per batch: a full read of 256-byte lines */
+/* The most Messages in one batch; enough for a full read of 256-byte lines. */
+#define GATHER_MAX 704
 
 struct gather {
-	const uint8_t *start;   /* the frames, where they were received */
-	uint32_t n;             /* 0: nothing is gathered */
-	struct frame_head head; /* the first frame's, as received */
+	const uint8_t *start;   /* the first frame, in the receive buffer */
+	uint32_t n;             /* the number of frames collected so far */
+	struct frame_head head; /* the first frame's header, as received */
 	struct identity run;
 	uint64_t first;
-	const char *key; /* their signer; NULL if unsigned or unchecked */
+	/* The signer's public key; NULL if the messages are unsigned or
+	 * unverified. */
+	const char *key;
 	bool signs_topics, expires;
 	struct batch_item items[GATHER_MAX + 1];
 };

@@ -12,14 +12,15 @@
 #define WITHIN "Seedpeer-Within-Ms"
 #define NO_CANCEL "Seedpeer-No-Cancel"
 #define LENGTH "Content-Length"
-#define LENGTHS_DIFFER (SIZE_MAX / 2 + 1) /* as body_bytes */
+/* A value of body_bytes that marks conflicting Content-Length headers. */
+#define LENGTHS_DIFFER (SIZE_MAX / 2 + 1)
 
 static bool is_blank(char c)
 {
 	return c == ' ' || c == '\t' || c == '\r';
 }
 
-static struct plain_text trim(const char *at, const char *end)
+static struct plain_text trim_blanks(const char *at, const char *end)
 {
 	while (at < end && is_blank(*at))
 		at++;
@@ -53,7 +54,7 @@ static bool read_header(struct plain_text line, struct http_message *m)
 
 	if (colon == NULL)
 		return false;
-	value = trim(colon + 1, line.at + line.n);
+	value = trim_blanks(colon + 1, line.at + line.n);
 	(void)snprintf(name, sizeof name, "%.*s", (int)(colon - line.at),
 		       line.at);
 	if (ascii_casecmp(name, FROM) == 0)
@@ -93,7 +94,7 @@ enum err http_message_parse(const char *text, size_t n, struct http_message *m)
 
 		if (end == NULL)
 			break;
-		line = trim(text + at, end);
+		line = trim_blanks(text + at, end);
 		at = (size_t)(end + 1 - text);
 		if (is_first || line.n > 0) {
 			if (!(is_first ? read_first_line : read_header)(line,
@@ -117,7 +118,8 @@ static bool read_chunk_size(const char *at, const char *end, size_t *size)
 {
 	static const char digits[] = "0123456789abcdef";
 	const char *semicolon = memchr(at, ';', (size_t)(end - at));
-	struct plain_text hex = trim(at, semicolon != NULL ? semicolon : end);
+	struct plain_text hex =
+		trim_blanks(at, semicolon != NULL ? semicolon : end);
 
 	*size = 0;
 	for (size_t i = 0; i < hex.n; i++) {

@@ -6,38 +6,45 @@
 #include "wire/message.h"
 
 #define HTTP_MESSAGE_HEAD_MAX 16384
-#define HTTP_CHUNK_LINE_MAX 4096   /* a size with its extensions */
-#define HTTP_MESSAGE_OPEN SIZE_MAX /* the body ends with the connection */
-/* How the library begins a failure. Its program has chosen no HTTP status. */
+/* The longest chunk-size line, including its extensions. */
+#define HTTP_CHUNK_LINE_MAX 4096
+/* The value of body_bytes without a Content-Length: the body ends when the
+ * connection closes. */
+#define HTTP_MESSAGE_OPEN SIZE_MAX
+/* The status line that the library sends if a query handler fails. */
 #define HTTP_MESSAGE_FAILED "HTTP/1.0 500 Failed\r\n"
 
 struct http_time {
-	uint64_t within_ms; /* until the asker leaves; 0: unknown */
+	uint64_t within_ms; /* how long the asker will wait; 0 if unknown */
 	bool no_cancel;
 };
 
-/* The texts point into the message. */
+/* A parsed HTTP header. `from` and `key` point into the parsed text. */
 struct http_message {
 	size_t head_bytes, body_bytes;
-	unsigned status; /* 0 in a request */
-	bool chunked;    /* overrides body_bytes */
+	unsigned status; /* the HTTP status code; 0 in a request */
+	bool chunked;    /* chunked transfer encoding; ignore body_bytes */
 	struct plain_text from, key;
 	struct http_time time;
 };
 
 struct http_chunks {
-	size_t end;    /* of the decoded bytes; start with that of the head */
-	size_t left;   /* data bytes that the current chunk still lacks */
-	bool in_chunk; /* the CRLF after its data is still to come */
+	/* The offset at which the decoded body ends in the buffer. Initialize
+	 * it to head_bytes. */
+	size_t end;
+	size_t left; /* data bytes that the current chunk still lacks */
+	/* The CRLF after the current chunk's data is still to come. */
+	bool in_chunk;
 };
 
-/* Parses the head, which includes any interim answers (1xx) before it.
- * ERR_NOT_FOUND: it is incomplete; ERR_TOO_LONG; ERR_SYNTAX. */
+/* Parses an HTTP header, skipping interim (1xx) responses. Returns
+ * ERR_NOT_FOUND if more input is needed, and ERR_TOO_LONG or ERR_SYNTAX for a
+ * bad header. */
 enum err MUST_CHECK http_message_parse(const char *text, size_t n,
 				       struct http_message *m);
-/* Decodes in place what follows c->end in *b, and keeps an incomplete line.
- * ERR_NOT_FOUND: append more and call again; ERR_OK: the last chunk has come,
- * whatever trailers follow; ERR_SYNTAX. */
+/* Decodes the chunked data after c->end in *b, in place. Returns ERR_OK at the
+ * last chunk, without waiting for trailers. Returns ERR_NOT_FOUND if the caller
+ * must append more input and call again, and ERR_SYNTAX for bad input. */
 enum err MUST_CHECK http_chunks_decode(struct http_chunks *c, struct buf *b);
 void http_message_add_query(struct buf *out, const char *name, const char *from,
 			    const char *key, struct http_time time,

@@ -9,8 +9,8 @@
 
 /* Finds a member, and treats null as absent: tools write it for a missing
  * field. */
-static const struct scan_member *find(const struct scan_members *all,
-				      const char *key)
+static const struct scan_member *
+find_json_member(const struct scan_members *all, const char *key)
 {
 	for (const struct scan_member *m = all->v; m < all->v + all->n; m++)
 		if (scan_text_is(&m->key, key, strlen(key)))
@@ -32,8 +32,8 @@ static const char *read_topic(const struct scan_member *m,
 
 static const char *read_data(const struct scan_members *all, struct message *m)
 {
-	const struct scan_member *data = find(all, "data"),
-				 *encoding = find(all, "encoding");
+	const struct scan_member *data = find_json_member(all, "data"),
+				 *encoding = find_json_member(all, "encoding");
 	enum err e;
 
 	if (data == NULL || data->kind != '"')
@@ -48,23 +48,25 @@ static const char *read_data(const struct scan_members *all, struct message *m)
 	return e == ERR_OK ? NULL : err_text(e);
 }
 
-/* Reads "ttl", a duration, or else "ttl_ms", which --receive prints. */
+/* Copies the line's TTL to `ttl` as a duration, from the field "ttl" or else
+ * "ttl_ms". Returns an error message, or NULL. */
 static const char *read_ttl(const struct scan_members *all,
 			    char ttl[JSON_TTL_MAX])
 {
-	const struct scan_member *m = find(all, "ttl");
+	const struct scan_member *m = find_json_member(all, "ttl");
 	const char *unit = m != NULL ? "" : "ms";
 	char *dot;
 
 	*ttl = '\0';
-	if (m == NULL && (m = find(all, "ttl_ms")) == NULL)
+	if (m == NULL && (m = find_json_member(all, "ttl_ms")) == NULL)
 		return NULL;
 	if (m->value.n == 0 || m->value.n > JSON_TTL_MAX - sizeof "ms")
 		return "its TTL is not a duration";
 	(void)snprintf(ttl, JSON_TTL_MAX, "%.*s", (int)m->value.n,
 		       (const char *)m->value.at);
 	dot = strchr(ttl, '.');
-	/* Drop digits below a millisecond, as a computed number may have. */
+	/* Drop fractions of a millisecond, which a TTL that a script has
+	 * computed may have. */
 	if (dot != NULL && dot[1 + strspn(dot + 1, "0123456789")] == '\0')
 		dot[*unit != '\0'     ? 0
 		    : strlen(dot) < 4 ? strlen(dot)
@@ -74,20 +76,23 @@ static const char *read_ttl(const struct scan_members *all,
 }
 
 /* Returns whether the object is a report of a loss, as --receive prints it. */
-static bool is_loss(const struct scan_members *all)
+static bool is_loss_report(const struct scan_members *all)
 {
-	const struct scan_member *event = find(all, "event");
+	const struct scan_member *event = find_json_member(all, "event");
 
-	if (event == NULL || event->kind != '"' || find(all, "data") != NULL)
+	if (event == NULL || event->kind != '"' ||
+	    find_json_member(all, "data") != NULL)
 		return false;
 	if (scan_text_is(&event->value, "gap", 3))
-		return find(all, "origin") != NULL &&
-		       find(all, "first") != NULL && find(all, "last") != NULL;
+		return find_json_member(all, "origin") != NULL &&
+		       find_json_member(all, "first") != NULL &&
+		       find_json_member(all, "last") != NULL;
 	return scan_text_is(&event->value, "missed", 6) &&
-	       find(all, "from_ms") != NULL && find(all, "to_ms") != NULL;
+	       find_json_member(all, "from_ms") != NULL &&
+	       find_json_member(all, "to_ms") != NULL;
 }
 
-/* Returns NULL, or why the line is no object. */
+/* Splits a JSON object into its members. Returns an error message, or NULL. */
 static const char *scan_line(const char *line, size_t n,
 			     struct scan_members *all)
 {
@@ -113,9 +118,10 @@ enum err json_line_read(char *line, size_t n, struct msg_message *out,
 	*why = scan_line(line, n, &all);
 	if (*why != NULL)
 		return ERR_SYNTAX;
-	if (is_loss(&all))
+	if (is_loss_report(&all))
 		return ERR_NOT_FOUND;
-	*why = read_topic(find(&all, "topic"), topic, &out->topic.n);
+	*why = read_topic(find_json_member(&all, "topic"), topic,
+			  &out->topic.n);
 	if (*why == NULL)
 		*why = read_ttl(&all, ttl);
 	if (*why == NULL)
@@ -144,12 +150,13 @@ const char *json_line_read_value(const char *line, size_t n,
 	why = scan_line(line, n, &all);
 	if (why != NULL)
 		return why;
-	*has_ttl |= find(&all, "ttl") != NULL || find(&all, "ttl_ms") != NULL;
-	name = find(&all, "key");
+	*has_ttl |= find_json_member(&all, "ttl") != NULL ||
+		    find_json_member(&all, "ttl_ms") != NULL;
+	name = find_json_member(&all, "key");
 	if (name == NULL || name->kind != '"')
 		return "\"key\" must be a string";
 	r.key.n = scan_text_copy(&name->value, key, sizeof key);
-	deleted = find(&all, "deleted");
+	deleted = find_json_member(&all, "deleted");
 	r.deleted = deleted != NULL && deleted->kind == 't';
 	why = topic_key_fault(key, r.key.n);
 	if (why == NULL && !r.deleted)

@@ -4,23 +4,23 @@
 
 #include "wire/record.h"
 
-/* The longest line for so much data: all of it escaped, and the other fields.
- */
+/* The longest JSON line for data_max bytes of data: six characters for each
+ * escaped byte, plus the other fields. */
 #define JSON_LINE_MAX(data_max) (6 * (size_t)(data_max) + 4096)
 
 #define JSON_TTL_MAX 40
 
-/* Decodes the data and the topic into the line itself, and points *out to them.
- * `ttl` receives the TTL as a duration for the caller to parse, or "".
- * ERR_NOT_FOUND: it reports a gap or missed messages. ERR_SYNTAX, with a static
- * *why.
- */
+/* Parses a message in place: the data and topic of *out point into `line`.
+ * `ttl` receives the TTL as unparsed text, or "". Returns ERR_NOT_FOUND if the
+ * line is a loss report instead of a message, and ERR_SYNTAX, with a static
+ * text in *why, if it is invalid. */
 enum err MUST_CHECK json_line_read(char *line, size_t n,
 				   struct msg_message *out,
 				   char ttl[JSON_TTL_MAX], const char **why);
-/* Appends an object of --values as a record without version and writer. Returns
- * NULL, or why it is invalid; its key, if any, is then appended to *bad_key,
- * escaped for a terminal. Sets *has_ttl if it has one, which is ignored. */
+/* Parses a line as --values prints it, and appends it to `records` without
+ * version and writer. Returns NULL, or an error message; the line's key, if
+ * any, is then appended to *bad_key, escaped for a terminal. A TTL in the line
+ * only sets *has_ttl. */
 const char *json_line_read_value(const char *line, size_t n,
 				 struct buf *records, bool *has_ttl,
 				 struct buf *bad_key);

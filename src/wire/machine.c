@@ -20,7 +20,8 @@ struct machine_data machine_data(const struct addr *address, const char *tags)
 	return data;
 }
 
-/* Ignores what follows a second blank, which later versions may add. */
+/* Parses a machine's record, whose data is "ADDRESS TAGS". Ignores further
+ * words, which later releases may add. */
 static bool read_machine(const struct record *r, struct member_record *out)
 {
 	struct machine_data data;
@@ -68,7 +69,8 @@ bool machines_total_is_from(const struct record *total,
 			     total->writer.n));
 }
 
-/* Compares keys and reads only a match: a round calls this for each machine. */
+/* Parses only the record with the matching key, because callers repeat this
+ * search for every machine. */
 bool machine_find(struct bytes records, const char *name,
 		  struct member_record *out)
 {

@@ -5,9 +5,9 @@
 
 #include "wire/record.h"
 
-/* A daemon's list of machines also has the total of its table, as the data of a
- * record with this key. Its version is the daemon's incarnation, and its writer
- * the daemon's address; before 0.10.0 that is empty. */
+/* The key of an extra record in a daemon's list of machines. The record's data
+ * is the checksum of the daemon's table of values. Its version is the daemon's
+ * incarnation, and its writer is the daemon's address (empty before 0.10.0). */
 #define MACHINES_TOTAL "total"
 
 struct machine_key {
@@ -20,13 +20,14 @@ struct machine_data {
 
 struct machine_key machine_key(const char *name);
 struct machine_data machine_data(const struct addr *address, const char *tags);
-/* Takes the next machine off a sequence of records, as MEMBER_ABSENT. Skips
- * deletions and unreadable data. Returns false at the end. */
+/* Reads the next machine from a sequence of records into *out, with the state
+ * MEMBER_ABSENT, and advances *rest. Skips deletions and invalid data. Returns
+ * false at the end. */
 bool machine_next(struct bytes *rest, struct member_record *out);
-/* Returns that record, or one without data. */
+/* Returns the MACHINES_TOTAL record, or a zeroed record if there is none. */
 struct record machines_total(struct bytes records);
-/* Returns whether that record is from this run. Two machines can start in the
- * same millisecond, so the incarnation alone does not tell. */
+/* Returns whether the daemon `id` wrote the MACHINES_TOTAL record. It compares
+ * the address too, because two machines can start in the same millisecond. */
 bool machines_total_is_from(const struct record *total,
 			    const struct identity *id);
 /* Finds the machine of that name, and returns whether there is one. */

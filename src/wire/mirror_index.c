@@ -30,15 +30,16 @@ void mirror_add_head(struct buf *b, struct bytes parts)
 	b->failed |= parts.n > MIRROR_LIST_MAX;
 }
 
-/* --- the head and the list --- */
+/* --- parsing the header and the list of parts --- */
 
-static void skip(struct bytes *b, size_t n)
+static void skip_bytes(struct bytes *b, size_t n)
 {
 	*b = (struct bytes){ b->at + n, b->n - n };
 }
 
-/* Takes the text before the next `end`, or returns NULL. */
-static const char *take(struct bytes *b, char end, size_t *n)
+/* Consumes *b through the delimiter `end`, and returns the text before it, with
+ * its length in *n. Returns NULL if the delimiter is missing. */
+static const char *consume_until(struct bytes *b, char end, size_t *n)
 {
 	const char *text = (const char *)b->at;
 	const char *at = b->n > 0 ? memchr(text, end, b->n) : NULL;
@@ -46,14 +47,14 @@ static const char *take(struct bytes *b, char end, size_t *n)
 	if (at == NULL)
 		return NULL;
 	*n = (size_t)(at - text);
-	skip(b, *n + 1);
+	skip_bytes(b, *n + 1);
 	return text;
 }
 
 bool mirror_next_part(struct bytes *parts, struct file_ref *out)
 {
 	size_t n;
-	const char *line = take(parts, '\n', &n);
+	const char *line = consume_until(parts, '\n', &n);
 
 	return line != NULL && file_ref_parse(line, n, out);
 }
@@ -64,11 +65,11 @@ bool mirror_has_magic(struct bytes start)
 	       memcmp(start.at, MAGIC, MAGIC_BYTES) == 0;
 }
 
-static bool take_head(struct bytes *b, struct file_ref *list)
+static bool parse_index_header(struct bytes *b, struct file_ref *list)
 {
 	if (!mirror_has_magic(*b))
 		return false;
-	skip(b, MAGIC_BYTES);
+	skip_bytes(b, MAGIC_BYTES);
 	return mirror_next_part(b, list) && list->size <= MIRROR_LIST_MAX;
 }
 
@@ -77,38 +78,40 @@ size_t mirror_entries_at(struct bytes start)
 	size_t n = start.n;
 	struct file_ref list;
 
-	return take_head(&start, &list) ? n - start.n + (size_t)list.size : 0;
+	return parse_index_header(&start, &list)
+		       ? n - start.n + (size_t)list.size
+		       : 0;
 }
 
 bool mirror_open(struct bytes all, struct mirror_index *x)
 {
 	struct file_ref list, part;
 
-	if (!take_head(&all, &list) || list.size > all.n)
+	if (!parse_index_header(&all, &list) || list.size > all.n)
 		return false;
 	*x = (struct mirror_index){ { all.at, (size_t)list.size }, all };
-	skip(&x->entries, x->parts.n);
+	skip_bytes(&x->entries, x->parts.n);
 	for (struct bytes rest = x->parts; rest.n > 0;)
 		if (!mirror_next_part(&rest, &part))
 			return false;
 	return digest_equal(digest_of(x->parts.at, x->parts.n), list.id);
 }
 
-/* --- the entries --- */
+/* --- parsing and validating the entries --- */
 
 bool mirror_next(struct mirror_index *x, struct mirror_entry *e)
 {
 	size_t n = 0, length;
-	const char *head = take(&x->entries, ' ', &n);
+	const char *head = consume_until(&x->entries, ' ', &n);
 
 	if (n < 2 || (n > 2 && head[1] == '0') ||
-	    (e->name = take(&x->entries, '\0', &length)) == NULL ||
+	    (e->name = consume_until(&x->entries, '\0', &length)) == NULL ||
 	    !decimal_read(head + 1, n - 1, FILE_BYTES_MAX, &e->ref.size) ||
 	    e->ref.size > (*head == MIRROR_SMALL ? x->entries.n : 0))
 		return false;
 	e->type = *head;
 	e->data = x->entries.at;
-	skip(&x->entries, (size_t)e->ref.size);
+	skip_bytes(&x->entries, (size_t)e->ref.size);
 	if (e->type == MIRROR_PART)
 		return mirror_next_part(&x->parts, &e->ref);
 	return e->type == MIRROR_SMALL || e->type == MIRROR_FOLDER ||
@@ -116,8 +119,8 @@ bool mirror_next(struct mirror_index *x, struct mirror_entry *e)
 }
 
 struct level {
-	const char *last; /* name so far */
-	size_t path;      /* bytes before the names of its entries */
+	const char *last; /* the previous name in this folder */
+	size_t path;      /* the length of this folder's path, with its slash */
 };
 
 static const char *check_name(const struct level *in, const char *name)
@@ -167,10 +170,11 @@ const char *mirror_check(struct mirror_index x, const char **name)
 		       : NULL;
 }
 
-/* --- keys --- */
+/* --- recognizing the keys of parts --- */
 
 /* Takes up to `most` of these letters off the end, and returns their number. */
-static size_t trim(struct plain_text *t, const char *letters, size_t most)
+static size_t trim_trailing_chars(struct plain_text *t, const char *letters,
+				  size_t most)
 {
 	size_t n = 0;
 
@@ -182,12 +186,14 @@ static size_t trim(struct plain_text *t, const char *letters, size_t most)
 size_t mirror_folder_of(struct plain_text key)
 {
 	const size_t n = strlen(MIRROR_PARTS);
-	bool is_part = trim(&key, DIGITS, 1) && trim(&key, "-", 1) &&
-		       trim(&key, DIGITS "abcdef", MIRROR_HASH_HEX) ==
-			       MIRROR_HASH_HEX &&
-		       trim(&key, "-", 1) &&
-		       trim(&key, HINT_LETTERS, MIRROR_HINT_MAX) && key.n > n &&
-		       memcmp(key.at + key.n - n, MIRROR_PARTS, n) == 0;
+	bool is_part =
+		trim_trailing_chars(&key, DIGITS, 1) &&
+		trim_trailing_chars(&key, "-", 1) &&
+		trim_trailing_chars(&key, DIGITS "abcdef", MIRROR_HASH_HEX) ==
+			MIRROR_HASH_HEX &&
+		trim_trailing_chars(&key, "-", 1) &&
+		trim_trailing_chars(&key, HINT_LETTERS, MIRROR_HINT_MAX) &&
+		key.n > n && memcmp(key.at + key.n - n, MIRROR_PARTS, n) == 0;
 
 	return is_part ? key.n - n : 0;
 }

@@ -9,7 +9,9 @@
 #include <string.h>
 
 struct entry {
-	uint32_t previous; /* in its bucket; or 0 */
+	/* The next entry of the hash chain, as an index plus 1; 0 at the
+	 * end. */
+	uint32_t previous;
 	struct plain_text name;
 	const char *key;
 };
@@ -23,15 +25,16 @@ static size_t bucket_of(struct plain_text name)
 	return hash % NAME_LIST_BUCKETS;
 }
 
-static void skip(struct plain_text *text, size_t n)
+static void skip_bytes(struct plain_text *text, size_t n)
 {
 	text->at += n;
 	text->n -= n;
 }
 
-/* Counts the leading ASCII that is at least `least`, in blocks of 8. A command
- * parses the whole list for one query, so this saves most of its cost. */
-static size_t count_plain(struct plain_text text, uint8_t least)
+/* Counts the leading ASCII bytes with a code of at least `least`, in whole
+ * blocks of 8. This fast path matters because a command parses the whole list
+ * for a single query. */
+static size_t count_ascii_prefix(struct plain_text text, uint8_t least)
 {
 	const uint64_t ones = UINT64_MAX / 255;
 	size_t n = 0;
@@ -45,7 +48,7 @@ static size_t count_plain(struct plain_text text, uint8_t least)
 }
 
 /* Returns the size of the line end at p, or 0. */
-static size_t line_end(const char *p, size_t n)
+static size_t line_break_size(const char *p, size_t n)
 {
 	if (*p == '\r' && n > 1 && p[1] == '\n')
 		return 2;
@@ -53,19 +56,20 @@ static size_t line_end(const char *p, size_t n)
 		return 1;
 	if (n < 3 || *p != '\xe2' || p[1] != '\x80')
 		return 0;
-	return p[2] == '\xa8' || p[2] == '\xa9' ? 3 : 0; /* U+2028, U+2029 */
+	/* U+2028 and U+2029 are Unicode's line and paragraph separators. */
+	return p[2] == '\xa8' || p[2] == '\xa9' ? 3 : 0;
 }
 
 /* Takes a line off the text, and returns it without its comment. */
-static struct plain_text take_line(struct plain_text *text)
+static struct plain_text consume_line(struct plain_text *text)
 {
-	struct plain_text line = { text->at, count_plain(*text, ' ') };
+	struct plain_text line = { text->at, count_ascii_prefix(*text, ' ') };
 	size_t end = 0;
 
 	while (line.n < text->n &&
-	       (end = line_end(line.at + line.n, text->n - line.n)) == 0)
+	       (end = line_break_size(line.at + line.n, text->n - line.n)) == 0)
 		line.n++;
-	skip(text, line.n + end);
+	skip_bytes(text, line.n + end);
 	for (const char *mark = "#;"; *mark != '\0'; mark++) {
 		const char *comment = memchr(line.at, *mark, line.n);
 
@@ -75,21 +79,21 @@ static struct plain_text take_line(struct plain_text *text)
 	return line;
 }
 
-static struct plain_text take_word(struct plain_text *line)
+static struct plain_text consume_word(struct plain_text *line)
 {
 	struct plain_text word;
 
 	for (size_t n; (n = typed_blank(line->at, line->n)) > 0;)
-		skip(line, n);
-	word = (struct plain_text){ line->at, count_plain(*line, '!') };
+		skip_bytes(line, n);
+	word = (struct plain_text){ line->at, count_ascii_prefix(*line, '!') };
 	while (word.n < line->n &&
 	       typed_blank(word.at + word.n, line->n - word.n) == 0)
 		word.n++;
-	skip(line, word.n);
+	skip_bytes(line, word.n);
 	return word;
 }
 
-static bool is_name(struct plain_text word)
+static bool is_valid_name(struct plain_text word)
 {
 	char name[ABOUT_NAME_MAX + 1] = "";
 
@@ -99,7 +103,7 @@ static bool is_name(struct plain_text word)
 	return about_name_fault(name) == NULL;
 }
 
-static bool is_key(struct plain_text word)
+static bool is_base64_public_key(struct plain_text word)
 {
 	size_t bytes = 0;
 
@@ -108,23 +112,23 @@ static bool is_key(struct plain_text word)
 	       bytes == KEY_BYTES;
 }
 
-/* Returns the line's fault, or NULL. */
+/* Parses a "NAME KEY" line into the list. Returns an error message, or NULL. */
 static const char *add_line(struct name_list *l, struct plain_text line)
 {
-	struct plain_text name = take_word(&line), key = take_word(&line);
+	struct plain_text name = consume_word(&line), key = consume_word(&line);
 	uint32_t *latest = &l->latest[bucket_of(name)];
 	struct entry e = { *latest, name, key.at };
 	uint64_t version;
 
 	if (name.n == 0)
 		return NULL;
-	if (take_word(&line).n > 0)
+	if (consume_word(&line).n > 0)
 		return "expected only NAME KEY";
 	if (is_same_word("seedpeer-reserved-names", name.at, name.n) &&
 	    decimal_read(key.at, key.n, UINT32_MAX, &version))
 		return version == 1 ? NULL
 				    : "this release reads only version 1";
-	if (!is_name(name) || !is_key(key))
+	if (!is_valid_name(name) || !is_base64_public_key(key))
 		return "expected NAME KEY, as 'to identity' prints it";
 	buf_add(&l->entries, &e, sizeof e);
 	l->count = l->entries.len / sizeof e;
@@ -132,9 +136,10 @@ static const char *add_line(struct name_list *l, struct plain_text line)
 	return l->entries.failed ? err_text(ERR_NOMEM) : NULL;
 }
 
-/* A failed command or a copy in progress leaves an empty file, which must not
- * open the names. */
-static const char *text_fault(struct plain_text text)
+/* Returns why the file as a whole is invalid, or NULL. An empty file is
+ * invalid: a failed or unfinished copy leaves one, and must not lift all
+ * reservations. */
+static const char *validate_file_text(struct plain_text text)
 {
 	if (text.n > NAME_LIST_MAX)
 		return "it is larger than 1 MiB";
@@ -142,7 +147,7 @@ static const char *text_fault(struct plain_text text)
 		return "it " TYPED_UTF16;
 	if (text.n > 0 && memchr(text.at, '\0', text.n) != NULL)
 		return "it is not text";
-	if (text.n == 0 || take_word(&text).n == 0)
+	if (text.n == 0 || consume_word(&text).n == 0)
 		return "it is empty; to reserve no name, remove it";
 	return NULL;
 }
@@ -150,10 +155,10 @@ static const char *text_fault(struct plain_text text)
 struct name_list name_list_parse(const char *text, size_t n)
 {
 	struct plain_text rest = { text, n };
-	struct name_list l = { .fault = text_fault(rest) };
+	struct name_list l = { .fault = validate_file_text(rest) };
 
 	for (; l.fault == NULL && rest.n > 0; l.line++)
-		l.fault = add_line(&l, take_line(&rest));
+		l.fault = add_line(&l, consume_line(&rest));
 	return l;
 }
 

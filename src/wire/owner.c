@@ -1,11 +1,12 @@
 #include "wire/owner.h"
 
-/* These keep each hash apart from all other uses of the same bytes. */
+/* Domain separation: these prefixes keep each hash distinct from other hashes
+ * of the same bytes. */
 #define SEED_LINE "seedpeer owner seed 1\n"
 #define NAME_LINE "seedpeer owner 1\n"
 #define RECORD_LINE "seedpeer record 1\n"
 
-static struct owner_name name_of(const uint8_t public_key[KEY_BYTES])
+static struct owner_name derive_owner_name(const uint8_t public_key[KEY_BYTES])
 {
 	struct owner_name name = { OWNER_PREFIX };
 	uint8_t hash[HASH_FULL_BYTES];
@@ -23,7 +24,7 @@ void owner_init(struct owner *o, const uint8_t secret[KEY_BYTES])
 	hash_with_key(secret, SEED_LINE, strlen(SEED_LINE), seed, sizeof seed);
 	sign_keys(seed, o->signing_key, o->public_key);
 	crypto_wipe(seed, sizeof seed);
-	o->name = name_of(o->public_key);
+	o->name = derive_owner_name(o->public_key);
 }
 
 bool owner_has(const struct owner_name *name, struct plain_text key)
@@ -60,7 +61,7 @@ bool owner_has_sealed(const struct record *r)
 	if (!r->sealed)
 		return false;
 	public_key = r->encoded.at + r->encoded.n + SEAL_HEAD_BYTES;
-	name = name_of(public_key);
+	name = derive_owner_name(public_key);
 	hash_record(r, hash);
 	return owner_has(&name, r->key) &&
 	       sign_is_by(public_key, hash, sizeof hash,

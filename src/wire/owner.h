@@ -1,5 +1,6 @@
-/* Owned keys. The name of such a key contains the hash of a public key, and its
- * records are valid only with that key's seal (docs/protocol.md). Pure. */
+/* Owned keys are the keys of values that only one signer may write. Such a key
+ * contains the hash of the owner's public key. Its records are valid only with
+ * a seal: that public key, and its signature (docs/protocol.md). Pure. */
 #ifndef WIRE_OWNER_H
 #define WIRE_OWNER_H
 
@@ -14,13 +15,16 @@ struct owner {
 	struct owner_name name;
 };
 
-/* Derives an owner from its secret. The caller wipes it. */
+/* Derives an owner's key pair and name from its secret. The caller wipes *o
+ * after use. */
 void owner_init(struct owner *o, const uint8_t secret[KEY_BYTES]);
 /* Returns whether the key or the name of a file belongs to this owner. */
 bool owner_has(const struct owner_name *name, struct plain_text key);
-/* Appends the seal of a record, which must not point into the buffer. */
+/* Signs the record, and appends the seal (public key and signature) to `out`.
+ * The record must not point into `out`, which may be reallocated. */
 void owner_seal(const struct owner *o, const struct record *r, struct buf *out);
-/* Returns whether the record has a valid seal of its key's owner. */
+/* Returns whether the record has a valid signature by the owner that its key
+ * names. */
 bool MUST_CHECK owner_has_sealed(const struct record *r);
 
 #endif
