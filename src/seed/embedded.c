@@ -6,18 +6,21 @@
 #include <errno.h>
 #include <string.h>
 
-static enum err refuse(const struct config_seed *entry, enum err e,
-		       const char *reason, struct buf *why)
+static enum err report_start_failure(const struct config_seed *entry,
+				     enum err e, const char *reason,
+				     struct buf *why)
 {
 	buf_fmt(why, "seed %s cannot start on %s, port %u: %s", entry->name,
 		entry->host, (unsigned)entry->port, reason);
 	return e;
 }
 
-/* A name may stand for several seeds: this one takes the first address that is
- * free. An address of the other family would be the same seed again. */
-static enum err start_at(struct seed **s, const struct config_seed *entry,
-			 struct seed_options o, struct buf *why)
+/* Starts the seed on the first free address of its host name, which may stand
+ * for several seeds. If an address is in use, those of the other IP family are
+ * skipped, because they would duplicate the running seed. */
+static enum err start_on_free_address(struct seed **s,
+				      const struct config_seed *entry,
+				      struct seed_options o, struct buf *why)
 {
 	struct addr v[SOCK_RESOLVE_MAX];
 	int taken_family = 0;
@@ -26,15 +29,17 @@ static enum err start_at(struct seed **s, const struct config_seed *entry,
 	enum err e = listener_resolve(entry->host, entry->port, v, &n, &itself);
 
 	if (e == ERR_NOT_FOUND)
-		return refuse(entry, ERR_CONFIG, "no such host", why);
+		return report_start_failure(entry, ERR_CONFIG, "no such host",
+					    why);
 	for (size_t i = 0; i < n; i++) {
 		if (taken_family != 0 && v[i].family != taken_family)
 			continue;
 		if (!config_may_listen(o.config, &v[i]))
-			return refuse(entry, ERR_CONFIG,
-				      "without a key only loopback is served; "
-				      "set [security] key_file, or insecure",
-				      why);
+			return report_start_failure(
+				entry, ERR_CONFIG,
+				"without a key only loopback is served; "
+				"set [security] key_file, or insecure",
+				why);
 		o.entry = i == 0 ? entry : NULL;
 		o.listen = &v[i];
 		o.listen_count = n - i;
@@ -44,8 +49,9 @@ static enum err start_at(struct seed **s, const struct config_seed *entry,
 		if (e == ERR_SYSTEM && errno == EADDRINUSE)
 			taken_family = v[i].family;
 	}
-	return refuse(entry, e == ERR_OK ? ERR_RESOLVER : e,
-		      e == ERR_SYSTEM ? strerror(errno) : err_text(e), why);
+	return report_start_failure(
+		entry, e == ERR_OK ? ERR_RESOLVER : e,
+		e == ERR_SYSTEM ? strerror(errno) : err_text(e), why);
 }
 
 enum err embedded_seed_start(struct seed **s, const struct config *c,
@@ -66,7 +72,7 @@ enum err embedded_seed_start(struct seed **s, const struct config *c,
 		 keys_open(&o.keys, key_file, &reason) != ERR_OK)
 		buf_fmt(why, "seed: %s", buf_said(&reason));
 	else
-		e = start_at(s, &c->seeds[entry], o, why);
+		e = start_on_free_address(s, &c->seeds[entry], o, why);
 	error = errno;
 	if (e != ERR_OK)
 		keys_close(o.keys);

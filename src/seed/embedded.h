@@ -7,12 +7,14 @@
 
 struct seed;
 
-/* Serves the entry `name` of [seeds]; may block in a name look-up. The
- * configuration and the log (may be NULL) outlive the seed. ERR_CONFIG, or a
- * failure of the system, with errno for ERR_SYSTEM; *why has the reason. */
+/* Starts a seed for the entry `name` of [seeds]; may block in a DNS look-up.
+ * The configuration and the log (may be NULL) must outlive the seed. On failure
+ * it returns ERR_CONFIG or another error (ERR_SYSTEM sets errno), and appends
+ * the reason to *why. */
 enum err MUST_CHECK embedded_seed_start(struct seed **s, const struct config *c,
 					const char *name, struct log *log,
 					struct buf *why);
-void embedded_seed_end(struct seed *s); /* NULL is fine */
+/* Stops the seed, waits for its threads, and frees it. Accepts NULL. */
+void embedded_seed_end(struct seed *s);
 
 #endif

@@ -2,8 +2,9 @@
 
 #include "io/os/clock.h"
 
-static void take_page(const struct fetch *f, const struct addr *source,
-		      const struct msg_peer_list *page)
+static void deliver_page_entries(const struct fetch *f,
+				 const struct addr *source,
+				 const struct msg_peer_list *page)
 {
 	size_t n = page->has_members ? page->members.n : page->peers.n;
 
@@ -14,7 +15,8 @@ static void take_page(const struct fetch *f, const struct addr *source,
 			m = page->members.v[i];
 		else
 			m.id.addr = page->peers.v[i];
-		/* Another host's loopback address means nothing here. */
+		/* Skip a loopback address from a seed on another host: it
+		 * cannot be reached from here. */
 		if (!addr_is_loopback(&m.id.addr) || addr_is_loopback(source))
 			f->take(f->ctx, &m);
 	}
@@ -55,7 +57,7 @@ enum err fetch_list(const struct fetch *f, const struct config_seed *seed,
 	while (e == ERR_OK) {
 		e = check_page(f, query->after, page);
 		if (e == ERR_OK)
-			take_page(f, &source, page);
+			deliver_page_entries(f, &source, page);
 		partial |= page->incomplete ||
 			   (!page->has_members && page->count > WANT_LIST_MAX);
 		query->after = page->next;

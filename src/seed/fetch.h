@@ -1,4 +1,4 @@
-/* Reads the list of another seed. Blocks; any thread. */
+/* Downloads the member list of another seed. Blocks; any thread may call it. */
 #ifndef SEED_FETCH_H
 #define SEED_FETCH_H
 
@@ -7,14 +7,17 @@
 struct fetch {
 	const struct config *config;
 	const struct greeting *greeting;
-	/* The incarnation is 0 if the seed gives only addresses (0.1.0). */
+	/* Called for each member. Its incarnation is 0 if the seed is of
+	 * release 0.1.0, which lists only addresses. */
 	void (*take)(void *ctx, const struct member_record *m);
 	void (*take_machine)(void *ctx, const struct member_record *m);
 	void *ctx;
 };
 
-/* Passes on each member and machine. ERR_NOT_FOUND: the list was incomplete;
- * ERR_NETWORK; the errors of seed_talk. */
+/* Calls f->take for each of the seed's members, and f->take_machine for each
+ * machine that it remembers. Returns ERR_NOT_FOUND if the list was incomplete,
+ * ERR_NETWORK for a seed of another network, ERR_SYNTAX for a bad page, or an
+ * error of the connection. */
 enum err MUST_CHECK fetch_list(const struct fetch *f,
 			       const struct config_seed *seed, struct waker *w);
 

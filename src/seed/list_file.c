@@ -18,7 +18,7 @@ struct list_file {
 	const char *name;
 	struct log *log;
 	char network[NETWORK_MAX];
-	struct buf text; /* of the next commit */
+	struct buf text; /* the content that the next commit writes */
 	bool newer;      /* a later release wrote the file */
 	bool failing;    /* the last commit failed, and that was logged */
 };
@@ -71,7 +71,8 @@ void list_file_close(struct list_file *f)
 	free(f);
 }
 
-static void warn(struct list_file *f, const char *result, const char *reason)
+static void log_file_warning(struct list_file *f, const char *result,
+			     const char *reason)
 {
 	log_warn(f->log, "state", "%s %s: %s", state_path(f->state, f->name),
 		 result, reason);
@@ -101,8 +102,8 @@ static bool parse_member(char *line, struct member_record *m)
 	       m->id.incarnation != 0;
 }
 
-static enum err parse(const struct list_file *f, char *text,
-		      list_file_taker *take, void *ctx)
+static enum err parse_list_file(const struct list_file *f, char *text,
+				list_file_taker *take, void *ctx)
 {
 	char *line = next_line(&text, MAGIC);
 	uint64_t version;
@@ -132,20 +133,22 @@ bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx)
 	enum err e = state_read(f->state, f->name, FILE_MAX, &text);
 
 	if (e == ERR_OK)
-		e = buf_text(&text) != NULL ? parse(f, text.data, take, ctx)
-					    : ERR_NOMEM;
+		e = buf_text(&text) != NULL
+			    ? parse_list_file(f, text.data, take, ctx)
+			    : ERR_NOMEM;
 	if (e == ERR_SYNTAX || e == ERR_TOO_LONG) {
 		char renamed[sizeof "renamed to .bad" + STATE_NAME_MAX];
 
 		snprintf(renamed, sizeof renamed, "renamed to %s.bad", f->name);
-		warn(f, "is damaged", renamed);
+		log_file_warning(f, "is damaged", renamed);
 		state_set_aside(f->state, f->name);
 	} else if (e == ERR_VERSION) {
-		warn(f, "is not used", "a newer release wrote it");
+		log_file_warning(f, "is not used", "a newer release wrote it");
 		f->newer = true;
 	} else if (e != ERR_OK && e != ERR_NOT_FOUND) {
-		warn(f, "is not restored",
-		     e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+		log_file_warning(f, "is not restored",
+				 e == ERR_SYSTEM ? strerror(errno)
+						 : err_text(e));
 	}
 	buf_free(&text);
 	return e == ERR_OK;
@@ -176,8 +179,9 @@ bool list_file_commit(struct list_file *f)
 	else if (!f->newer)
 		e = state_write(f->state, f->name, f->text.data, f->text.len);
 	if (e != ERR_OK && !f->failing)
-		warn(f, "is not saved",
-		     e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+		log_file_warning(f, "is not saved",
+				 e == ERR_SYSTEM ? strerror(errno)
+						 : err_text(e));
 	f->failing = e != ERR_OK;
 	buf_free(&f->text);
 	return e == ERR_OK;

@@ -18,22 +18,26 @@ struct list_file;
 
 typedef void list_file_taker(void *ctx, const struct member_record *m);
 
-/* Locks seed-NAME in [seed] state_dir, for the members. NULL if that is not
- * set, or after a warning if it cannot be used. */
+/* Locks the directory seed-NAME in [seed] state_dir, and returns a handle for
+ * its member list. Returns NULL if state_dir is not set, or, with a warning in
+ * the log, if the directory is unusable. */
 struct list_file *list_file_open(const struct config *c, const char *name,
 				 struct log *log);
-/* Opens another list in the same directory. NULL when out of resources. */
+/* Opens the list `name` in the directory of `members`. Returns NULL when out of
+ * resources. */
 struct list_file *list_file_open_machines(const struct list_file *members,
 					  const char *name);
 void list_file_close(struct list_file *f); /* accepts NULL */
 
-/* Passes each saved member to `take`. Returns whether a whole list was read. A
- * damaged file is renamed; one of a newer release is never written. */
+/* Passes each saved member to `take`, and returns whether a whole list was
+ * read. A damaged file is renamed to NAME.bad. A newer release's file is not
+ * overwritten afterwards. */
 bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx);
 
 /* Collects a member for the next commit. */
 void list_file_add(struct list_file *f, const struct member_record *m);
-/* Replaces the file atomically. False: try again later. */
+/* Atomically replaces the file with the members added since the last commit.
+ * Returns false on failure; the caller must then add them again. */
 bool list_file_commit(struct list_file *f);
 
 #endif

@@ -13,9 +13,11 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-/* Holds the longest head, and shows if it has too many passes. */
+/* How much of the file is read. It exceeds the longest valid header, so that an
+ * overlong header is detected. */
 #define HEAD_BYTES ((size_t)NOTICE_PASSES_MAX * 64)
-#define LINES_PER_MINUTE 20 /* about sent notices; the rest is for debug */
+/* This many sent notices a minute are logged as info, and the rest as debug. */
+#define LINES_PER_MINUTE 20
 
 void notice_file_init(struct notice_file *f, const char *config_path,
 		      struct log *log)
@@ -30,7 +32,7 @@ void notice_file_init(struct notice_file *f, const char *config_path,
 			       config_path);
 }
 
-static void unload(struct notice_file *f)
+static void unload_notice(struct notice_file *f)
 {
 	files_close(f->fd);
 	f->fd = -1;
@@ -39,12 +41,13 @@ static void unload(struct notice_file *f)
 
 void notice_file_free(struct notice_file *f)
 {
-	unload(f);
+	unload_notice(f);
 	mutex_destroy(&f->mu);
 }
 
-/* Opens the file and parses its head. ERR_SYNTAX, or ERR_SYSTEM with errno. */
-static enum err load(struct notice_file *f)
+/* Opens the file and parses its header. Returns ERR_SYNTAX if it is invalid, or
+ * ERR_SYSTEM with errno set. */
+static enum err load_notice(struct notice_file *f)
 {
 	enum err e = ERR_SYSTEM;
 	char *text;
@@ -72,8 +75,9 @@ static bool is_same_version(const struct stat *a, const struct stat *b)
 	       a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
-/* Loads the file if it has changed, or after a failure that may have passed. */
-static void refresh_locked(struct notice_file *f) NEEDS(f->mu)
+/* Reloads the file if it has changed, or if the last attempt failed with a
+ * system error, which may be temporary. */
+static void reload_if_changed_locked(struct notice_file *f) NEEDS(f->mu)
 {
 	enum err before = f->state;
 	struct stat now = { 0 };
@@ -82,16 +86,16 @@ static void refresh_locked(struct notice_file *f) NEEDS(f->mu)
 
 	if (same && before != ERR_SYSTEM && (missing || now.st_ino != 0))
 		return;
-	unload(f);
+	unload_notice(f);
 	f->seen = now;
-	f->state = missing ? ERR_OK : load(f);
+	f->state = missing ? ERR_OK : load_notice(f);
 	if (f->state == ERR_OK)
 		return;
 	if (!same || f->state != before)
 		log_warn(f->log, "notice", "%s is not served: %s", f->path,
 			 f->state == ERR_SYSTEM ? strerror(errno)
 						: "it is damaged or too large");
-	unload(f);
+	unload_notice(f);
 }
 
 bool notice_file_find_pass(void *file, const struct key_id *id,
@@ -101,7 +105,7 @@ bool notice_file_find_pass(void *file, const struct key_id *id,
 	const struct member_key *pass;
 
 	mutex_lock(&f->mu);
-	refresh_locked(f);
+	reload_if_changed_locked(f);
 	pass = notice_head_find(&f->head, id);
 	if (pass != NULL)
 		*out = *pass;
@@ -110,7 +114,8 @@ bool notice_file_find_pass(void *file, const struct key_id *id,
 }
 
 /* Counts a notice that is being sent, and returns the level of its log line. */
-static enum log_level count_locked(struct notice_file *f) NEEDS(f->mu)
+static enum log_level count_sent_notice_locked(struct notice_file *f)
+	NEEDS(f->mu)
 {
 	int64_t minute = clock_ms() / 60000;
 
@@ -142,17 +147,20 @@ void notice_file_send(struct notice_file *f, struct talk *t,
 {
 	struct message m = { .type = MSG_NOTICE };
 	enum log_level level = LOG_DEBUG;
-	int fd = -1; /* stays with this version if the file is replaced */
+	/* A duplicate of f->fd, which stays valid if the file is reloaded
+	 * during the transfer. */
+	int fd = -1;
 	enum err e;
 
 	mutex_lock(&f->mu);
 	m.notice.serial = f->head.serial;
-	/* A key that was installed by hand is newer than the notice. */
+	/* Send the content only if the header lists the caller's key. Any other
+	 * key was installed by hand, and is newer than the notice. */
 	if (m.notice.serial > after &&
 	    notice_head_find(&f->head, &t->greeted.key) != NULL) {
 		m.notice.length = (uint32_t)f->seen.st_size;
 		fd = fcntl(f->fd, F_DUPFD_CLOEXEC, 0);
-		level = count_locked(f);
+		level = count_sent_notice_locked(f);
 	}
 	mutex_unlock(&f->mu);
 	e = talk_send(t, &m, clock_ms() + timeout_ms);

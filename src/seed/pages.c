@@ -3,14 +3,15 @@
 #include "map/map.h"
 #include "seed/seed.h"
 
-static void view(void *ctx, const struct msg_look *m,
-		 struct addr room[WANT_LIST_MAX], struct message *out)
+static void fill_seed_view(void *ctx, const struct msg_look *m,
+			   struct addr room[WANT_LIST_MAX], struct message *out)
 {
-	(void)m; /* it carries no messages */
+	(void)m; /* a seed stores no messages, so there is none to trace */
 	view_fill(ctx, room, out);
 }
 
-/* /healthz needs no `trouble`: a seed that answers is healthy. */
+/* Starts the seed's HTTP pages. /healthz gets no `trouble` callback, because a
+ * seed that answers at all is healthy. */
 enum err seed_http_start(struct seed *s, struct http *h, struct map **map)
 {
 	const struct map_host host = { .ctx = s,
@@ -18,7 +19,7 @@ enum err seed_http_start(struct seed *s, struct http *h, struct map **map)
 				       .to_peers = s->to_peers,
 				       .to_seeds = s->to_us,
 				       .config = &s->config,
-				       .view = view };
+				       .view = fill_seed_view };
 	enum err e = map_new(map, &host);
 	struct http_pages pages = { .ctx = s,
 				    .figures = seed_tell,

@@ -10,31 +10,40 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECHECKS_MAX 32        /* in one sweep */
-#define RECHECKS_PER_PERIOD 12 /* of one peer, at most */
+/* recovery_recheck adds no dial once the pool has this many tasks. */
+#define RECHECKS_MAX 32
+/* How often a recovered peer is dialed in one renewal period, at most. */
+#define RECHECKS_PER_PERIOD 12
 #define RECHECK_SCAN_MAX 4096
 
-/* (r) registry.mu, (s) the sweeper only; the rest is constant or atomic. */
+/* The state of a recovery. Fields without a note on locking are atomic, or
+ * constant after the start. */
 struct recovery {
 	struct seed *seed;
 	struct pool *pool;
-	struct saver_options saved; /* its files may be NULL */
-	struct saver *saver;        /* or NULL */
+	struct saver_options saved; /* the list files; NULL if none is saved */
+	struct saver *saver;        /* NULL if the list is not saved */
 	int64_t started_ms;
-	bool restored;               /* the file held a whole list */
-	struct registry *candidates; /* (r) not verified yet */
-	atomic_size_t pending;       /* tasks that keep the list incomplete */
-	atomic_size_t seeds;         /* this one included */
-	atomic_size_t fetched;       /* complete lists of other seeds */
-	atomic_bool missed;          /* a member is known to have been missed */
-	uint32_t recheck_cursor;     /* (s) */
-	int64_t pass_ended_ms;       /* (s) of the rechecks */
+	bool restored; /* the saved list was read completely */
+	/* Possible members that are not verified yet. Guarded by
+	 * registry.mu. */
+	struct registry *candidates;
+	/* The number of unfinished tasks that may still add members. */
+	atomic_size_t pending;
+	atomic_size_t seeds;   /* the number of seeds, including this one */
+	atomic_size_t fetched; /* how many other seeds gave a complete list */
+	atomic_bool missed;    /* the recovery may have overlooked a member */
+	/* The position of recovery_recheck in the registry. Sweeper thread
+	 * only. */
+	uint32_t recheck_cursor;
+	/* When recovery_recheck last finished a pass. Sweeper thread only. */
+	int64_t pass_ended_ms;
 };
 
 struct task {
-	struct job job; /* first: the job is cast back */
+	struct job job; /* must be first: run_task casts it to the task */
 	struct recovery *recovery;
-	/* Returns false to be tried again. */
+	/* Does the task's work. Returns false to be called again later. */
 	bool (*attempt)(struct task *t, struct waker *w);
 	bool pending; /* counted in recovery.pending */
 	union {
@@ -43,16 +52,17 @@ struct task {
 	};
 };
 
-/* --- tasks ------------------------------------------------------------- */
+/* --- tasks of the thread pool --- */
 
-static void end_pending(struct task *t)
+static void uncount_pending_task(struct task *t)
 {
 	if (t->pending)
 		t->recovery->pending--;
 	t->pending = false;
 }
 
-/* A retry goes to the end of the queue, behind all first attempts. */
+/* Makes one attempt at a task. A retry goes to the end of the pool's queue, so
+ * that first attempts come before it. */
 static void run_task(struct job *job, struct waker *w, bool stopped)
 {
 	struct task *t = (struct task *)(void *)job;
@@ -63,11 +73,11 @@ static void run_task(struct job *job, struct waker *w, bool stopped)
 	    waker_sleep(w, retry_ms) != ERR_STOPPED &&
 	    pool_submit(r->pool, job) == ERR_OK)
 		return;
-	end_pending(t);
+	uncount_pending_task(t);
 	free(t);
 }
 
-static void submit(struct recovery *r, const struct task *task)
+static void submit_task(struct recovery *r, const struct task *task)
 {
 	struct task *t = malloc(sizeof *t);
 
@@ -78,15 +88,16 @@ static void submit(struct recovery *r, const struct task *task)
 		r->pending += t->pending;
 		if (pool_submit(r->pool, &t->job) == ERR_OK)
 			return;
-		end_pending(t);
+		uncount_pending_task(t);
 		free(t);
 	}
 	if (task->pending)
 		r->missed = true;
 }
 
-/* Returns whether a silent peer gets another attempt. It has as long as after a
- * reported death. */
+/* Returns whether failed attempts are still repeated. After the start, a silent
+ * peer gets as much time as the verification of a reported death would give
+ * it. */
 static bool may_retry(const struct recovery *r)
 {
 	const struct config_seed_role *c = &r->seed->config->seed;
@@ -95,10 +106,11 @@ static bool may_retry(const struct recovery *r)
 	       r->started_ms + c->verify_connect_ms + c->verify_reply_ms;
 }
 
-/* Probes a peer. An answer from another run counts as a refusal. An incarnation
- * of 0 in *id is replaced by the one that answers. */
-static enum probe_outcome probe(struct seed *s, struct identity *id,
-				struct waker *w)
+/* Dials a peer to see whether it is alive. An answer with another identity
+ * counts as PROBE_REFUSED. An incarnation of 0 in *id is replaced by the one
+ * that answers. */
+static enum probe_outcome probe_peer(struct seed *s, struct identity *id,
+				     struct waker *w)
 {
 	int64_t ms = s->config->seed.verify_connect_ms;
 	struct probe_limits limits = { ms, ms, 2 * ms, false };
@@ -113,14 +125,14 @@ static enum probe_outcome probe(struct seed *s, struct identity *id,
 	return identity_equal(id, &found) ? PROBE_ALIVE : PROBE_REFUSED;
 }
 
-/* --- candidates -------------------------------------------------------- */
+/* --- verifying possible members --- */
 
 static bool verify_candidate(struct task *t, struct waker *w)
 {
 	struct recovery *r = t->recovery;
 	struct member_record m = t->member;
 	struct seed *s = r->seed;
-	enum probe_outcome outcome = probe(s, &m.id, w);
+	enum probe_outcome outcome = probe_peer(s, &m.id, w);
 	bool listed;
 
 	if (waker_stopped(w) || (outcome != PROBE_ALIVE &&
@@ -131,7 +143,7 @@ static bool verify_candidate(struct task *t, struct waker *w)
 		 registry_recover(s->registry, &m, clock_ms());
 	if (t->member.id.incarnation != 0)
 		registry_remove(r->candidates, &m.id);
-	end_pending(t);
+	uncount_pending_task(t);
 	mutex_unlock(&s->mu);
 	if (listed)
 		log_event(s->log, LOG_INFO, KIND_START, WAY_NONE, "recovered",
@@ -151,7 +163,8 @@ static bool add_candidate_locked(struct recovery *r,
 	if (m->id.incarnation == 0)
 		return registry_match(r->seed->registry, &m->id) == MATCH_NEW;
 	if (registry_match(r->seed->registry, &m->id) == MATCH_SAME) {
-		/* It may have come from a seed that knows no names. */
+		/* Fill in the name, because the entry may be from an old seed
+		 * that lists no names. */
 		registry_recover(r->seed->registry, m, clock_ms());
 		return false;
 	}
@@ -171,12 +184,12 @@ static void add_candidate(void *ctx, const struct member_record *m)
 	added = add_candidate_locked(r, m);
 	mutex_unlock(&r->seed->mu);
 	if (added)
-		submit(r, &(struct task){ .attempt = verify_candidate,
-					  .pending = true,
-					  .member = *m });
+		submit_task(r, &(struct task){ .attempt = verify_candidate,
+					       .pending = true,
+					       .member = *m });
 }
 
-static void add_forgotten(void *seed, const struct member_record *m)
+static void add_forgotten_machine(void *seed, const struct member_record *m)
 {
 	struct seed *s = seed;
 
@@ -194,10 +207,11 @@ static void add_machine(void *ctx, const struct member_record *m)
 	mutex_unlock(&s->mu);
 }
 
-/* --- the other seeds --------------------------------------------------- */
+/* --- fetching the lists of the other seeds --- */
 
-/* Adds a task for each further seed that the name stands for. */
-static void spread_name(struct task *t, size_t count)
+/* Adds a task for each further seed if a host name resolves to `count`
+ * seeds. */
+static void add_task_per_seed_address(struct task *t, size_t count)
 {
 	struct task sibling;
 
@@ -205,11 +219,12 @@ static void spread_name(struct task *t, size_t count)
 	sibling = *t;
 	while (++sibling.source.nth < count) {
 		t->recovery->seeds++;
-		submit(t->recovery, &sibling);
+		submit_task(t->recovery, &sibling);
 	}
 }
 
-static enum err resolve(struct task *t, struct waker *w, bool *is_self)
+static enum err resolve_seed_name(struct task *t, struct waker *w,
+				  bool *is_self)
 {
 	static const struct addr anywhere;
 	const struct seed *s = t->recovery->seed;
@@ -219,7 +234,7 @@ static enum err resolve(struct task *t, struct waker *w, bool *is_self)
 		seed_names_look_up(&t->source, &anywhere, w, v, &n, &count);
 
 	if (e == ERR_OK && count > 1 && t->source.of <= 1) {
-		spread_name(t, count);
+		add_task_per_seed_address(t, count);
 		e = seed_names_look_up(&t->source, &anywhere, w, v, &n, &count);
 	}
 	for (size_t i = 0; e == ERR_OK && i < n; i++)
@@ -229,14 +244,14 @@ static enum err resolve(struct task *t, struct waker *w, bool *is_self)
 	return e;
 }
 
-static bool fetch_source(struct task *t, struct waker *w)
+static bool fetch_seed_list(struct task *t, struct waker *w)
 {
 	struct recovery *r = t->recovery;
 	struct seed *s = r->seed;
 	struct fetch how = { s->config, &s->to_us, add_candidate, add_machine,
 			     r };
 	bool is_self = false;
-	enum err e = resolve(t, w, &is_self);
+	enum err e = resolve_seed_name(t, w, &is_self);
 
 	if (is_self)
 		return true;
@@ -245,16 +260,18 @@ static bool fetch_source(struct task *t, struct waker *w)
 	log_event(s->log, LOG_DEBUG, KIND_PLAIN, WAY_NONE, "recovery", NULL,
 		  "complete list of seed %s: %s", t->source.name, err_text(e));
 	r->fetched += e == ERR_OK;
-	end_pending(t); /* a new network must not wait for absent seeds */
+	/* Only the first attempt keeps the list incomplete, or a new network
+	 * would wait for seeds that are down. */
+	uncount_pending_task(t);
 	return !may_retry(r) ||
 	       (e != ERR_NOT_FOUND && e != ERR_TIMEOUT && e != ERR_UNREACHED);
 }
 
-/* --- completeness ------------------------------------------------------ */
+/* --- deciding whether the list is complete --- */
 
 /* Returns whether half of the seeds gave a complete list. Each peer is listed
  * by a majority, so those lists name all peers. */
-static bool fetched_enough(const struct recovery *r)
+static bool has_enough_seed_lists(const struct recovery *r)
 {
 	return r->fetched >= (r->seeds + 1) / 2;
 }
@@ -267,34 +284,38 @@ bool recovery_is_incomplete(const struct recovery *r)
 		return false;
 	if (r->pending > 0)
 		return true;
-	/* All peers have renewed after one period and its jitter. */
+	/* After one renewal period plus 10 % of jitter, every live peer has
+	 * registered again. */
 	period_ms = registry_period_ms(r->seed->registry);
 	if (clock_ms() > r->started_ms + period_ms + period_ms / 10)
 		return false;
-	return r->missed || (r->saved.file == NULL && !fetched_enough(r) &&
-			     registry_recovered(r->seed->registry) > 0);
+	return r->missed ||
+	       (r->saved.file == NULL && !has_enough_seed_lists(r) &&
+		registry_recovered(r->seed->registry) > 0);
 }
 
-/* A lease from before this run shows that the network is not new. */
+/* A peer that is older than this seed and presents a lease shows that the
+ * network existed before, so other members may be missing too. */
 void recovery_note_join(struct recovery *r, const struct msg_register *reg)
 {
 	if (r != NULL && reg->has_lease && r->pending == 0 && !r->restored &&
-	    !fetched_enough(r) &&
+	    !has_enough_seed_lists(r) &&
 	    reg->id.incarnation < r->seed->self.incarnation)
 		r->missed = true;
 }
 
-/* --- rechecks ---------------------------------------------------------- */
+/* --- rechecking recovered members --- */
 
-/* Has a recovered member verified if it refuses the connection. One that hangs
- * or is cut off is left to its neighbors to report. */
+/* Dials a recovered member, and starts a verification if it refuses the
+ * connection. A member that merely times out is left for its neighbors to
+ * report. */
 static bool recheck_member(struct task *t, struct waker *w)
 {
 	struct seed *s = t->recovery->seed;
 	struct identity *id = &t->member.id;
 	enum err e;
 
-	if (probe(s, id, w) != PROBE_REFUSED || waker_stopped(w))
+	if (probe_peer(s, id, w) != PROBE_REFUSED || waker_stopped(w))
 		return true;
 	mutex_lock(&s->mu);
 	e = registry_verify_begin(s->registry, id, NULL, clock_ms());
@@ -304,7 +325,8 @@ static bool recheck_member(struct task *t, struct waker *w)
 	return true;
 }
 
-static bool next_entry(struct recovery *r, struct registry_entry *entry)
+static bool next_entry_to_recheck(struct recovery *r,
+				  struct registry_entry *entry)
 {
 	struct seed *s = r->seed;
 	int64_t pause_ms = s->config->seed.period_ms / RECHECKS_PER_PERIOD;
@@ -329,19 +351,19 @@ void recovery_recheck(struct recovery *r)
 	struct registry_entry entry;
 
 	for (int i = 0; i < RECHECK_SCAN_MAX && busy < RECHECKS_MAX &&
-			next_entry(r, &entry);
+			next_entry_to_recheck(r, &entry);
 	     i++) {
 		if (!entry.recovered || entry.verifying)
 			continue;
-		submit(r, &(struct task){ .attempt = recheck_member,
-					  .member.id = entry.id });
+		submit_task(r, &(struct task){ .attempt = recheck_member,
+					       .member.id = entry.id });
 		busy++;
 	}
 }
 
-/* --- start and end ----------------------------------------------------- */
+/* --- starting and stopping the recovery --- */
 
-static enum err restore(struct recovery *r, const char *name)
+static enum err load_saved_lists(struct recovery *r, const char *name)
 {
 	struct seed *s = r->seed;
 	struct saver_options *o = &r->saved;
@@ -358,14 +380,15 @@ static enum err restore(struct recovery *r, const char *name)
 	o->forgotten_file = list_file_open_machines(o->file, "forgotten");
 	if (o->machines_file == NULL || o->forgotten_file == NULL)
 		return ERR_NOMEM;
-	list_file_read(o->forgotten_file, add_forgotten, s);
+	list_file_read(o->forgotten_file, add_forgotten_machine, s);
 	list_file_read(o->machines_file, add_machine, r);
 	r->restored = list_file_read(o->file, add_candidate, r);
 	return saver_start(&r->saver, o);
 }
 
-/* Compares without a look-up, so that the only seed of a new network has a
- * complete list from its first answer on. */
+/* Returns whether the configured seed is this one. It needs no DNS look-up, so
+ * the only seed of a new network has a complete list from its first answer
+ * on. */
 static bool is_own_address(const struct seed *s, const struct config_seed *seed)
 {
 	return strcmp(hostport_text(seed->host, seed->port).s,
@@ -395,10 +418,11 @@ enum err recovery_start(struct seed *s, const char *name)
 		return e;
 	for (size_t i = 0; i < c->seed_count; i++)
 		if (!is_own_address(s, &c->seeds[i]))
-			submit(r, &(struct task){ .attempt = fetch_source,
-						  .pending = true,
-						  .source = c->seeds[i] });
-	return restore(r, name);
+			submit_task(r,
+				    &(struct task){ .attempt = fetch_seed_list,
+						    .pending = true,
+						    .source = c->seeds[i] });
+	return load_saved_lists(r, name);
 }
 
 void recovery_stop(struct recovery *r)

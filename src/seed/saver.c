@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #define PAUSE_MS 250
-#define MEMBERS_PER_MS 2 /* a long list is written less often */
+/* The pause after a save grows by 1 ms for this many members, so that a long
+ * list is written less often. */
+#define MEMBERS_PER_MS 2
 
 struct saver {
 	struct saver_options options;
@@ -16,7 +18,7 @@ struct saver {
 	struct member_record page[MEMBERS_MAX];
 };
 
-static size_t add_list(struct saver *s, const struct registry *list)
+static size_t add_members_to_file(struct saver *s, const struct registry *list)
 {
 	struct msg_get_peer_list request = { .has_after = true };
 	struct msg_peer_list reply;
@@ -46,9 +48,10 @@ static size_t save_if_changed(struct saver *s)
 	mutex_unlock(o->mu);
 	if (changes == s->saved_changes)
 		return 0;
-	/* Candidates first, so that one listed meanwhile is not missed. */
-	count = add_list(s, o->candidates);
-	count += add_list(s, o->listed);
+	/* Copy the candidates first. In the other order, a candidate that is
+	 * verified between the two copies would be in neither. */
+	count = add_members_to_file(s, o->candidates);
+	count += add_members_to_file(s, o->listed);
 	if (list_file_commit(o->file))
 		s->saved_changes = changes;
 	return count;
@@ -71,7 +74,7 @@ static void save_machines_if_changed(const struct saver_options *o,
 		*saved = l.changes;
 }
 
-static void *run(void *arg)
+static void *run_saver_thread(void *arg)
 {
 	struct saver *s = arg;
 	const struct saver_options *o = &s->options;
@@ -99,7 +102,7 @@ enum err saver_start(struct saver **out, const struct saver_options *o)
 		return ERR_NOMEM;
 	s->options = *o;
 	waker_init(&s->waker);
-	if (thread_start(&s->thread, run, s, "saver") != ERR_OK) {
+	if (thread_start(&s->thread, run_saver_thread, s, "saver") != ERR_OK) {
 		waker_destroy(&s->waker);
 		free(s);
 		return ERR_SYSTEM;

@@ -8,20 +8,21 @@
 #include "io/os/thread.h"
 #include "seed/list_file.h"
 
-/* All of these must outlive the saver. */
+/* The lists to save, and their files. All of them must outlive the saver. */
 struct saver_options {
 	struct list_file *file, *machines_file, *forgotten_file;
-	struct mutex *mu; /* guards the lists */
+	struct mutex *mu; /* guards the four lists below */
 	const struct registry *candidates, *listed;
 	const struct machine_list *machines, *forgotten;
 };
 
 struct saver;
 
-/* ERR_NOMEM, ERR_SYSTEM. */
+/* Starts the saver's thread. Returns ERR_NOMEM or ERR_SYSTEM on failure. */
 enum err MUST_CHECK saver_start(struct saver **out,
 				const struct saver_options *o);
-/* Saves the last changes and frees it. Accepts NULL. */
+/* Saves the last changes, ends the thread, and frees the saver. Accepts
+ * NULL. */
 void saver_close(struct saver *s);
 
 #endif
