@@ -1,11 +1,20 @@
-/* Gossip's entry points. gossip.c accepts, stores and forwards messages, and
- * passes events on to the folders, each of which has a header:
+/* Gossip brings each message to every peer, or reports its loss.
  *
- * broadcast/        sends new messages along a tree of links
- * repair/           announces them on the other links, and fetches missing ones
- * acknowledgement/  finds out whether a neighbor has this peer's own messages
- * loss_reports/     decides which messages are lost, and who must be told
- * store/            holds messages and the records of runs, and evicts them
+ * A message is identified by its run (one lifetime of the publisher's process)
+ * and its sequence number (seq). gossip.c drops duplicates. It stores and
+ * delivers a new message, forwards it on the run's eager links, and has it
+ * announced on the others. An announced message that does not arrive is
+ * requested. If no neighbor can supply it, it is given up. A received message
+ * that cannot be stored for lack of memory is fetched again later.
+ *
+ * All of this runs inside node_step, on the state in state.h. Each folder has a
+ * header:
+ *
+ *   broadcast/        sends new messages along a tree of links
+ *   repair/           announces them on other links, and fetches missing ones
+ *   acknowledgement/  finds out whether a neighbor has this peer's messages
+ *   loss_reports/     decides which messages are lost, and who must be told
+ *   store/            holds messages and the records of runs, and evicts them
  */
 #ifndef CORE_GOSSIP_H
 #define CORE_GOSSIP_H
@@ -24,7 +33,8 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 			const struct ev_messages *ev);
 void gossip_on_not_found(struct step *s, uint8_t slot,
 			 const struct msg_not_found *m);
-/* Applies R18 to new messages; if they pass, their key becomes the run's. */
+/* Returns whether the batch lacks the signature that its run requires (R18).
+ * The first signed batch that passes pins its public key for the run. */
 bool gossip_is_impostor(const struct step *s, struct origin *r,
 			const struct batch *b);
 void gossip_tick(struct step *s);

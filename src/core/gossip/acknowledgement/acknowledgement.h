@@ -1,5 +1,16 @@
 /* Acknowledgement: this peer's own messages are kept and sent again until a
- * neighbor has them (R23). */
+ * neighbor has them (R23).
+ *
+ * A neighbor acknowledges messages by announcing them, or by answering a ping
+ * that was queued behind them. If the answer is late, another neighbor gets
+ * them. sync.c does this for the current run, and resend_queue.c for messages
+ * that the journal has restored.
+ *
+ * When no seed is reachable, the neighbors may be cut off too. A daemon with a
+ * journal then moves from OUTAGE_NONE to OUTAGE_CUT_OFF, and keeps its messages
+ * queued for a neighbor "outside", which was not cut off with it. Renewed
+ * contact leads to OUTAGE_ENDING. That lasts until the backlog is acknowledged,
+ * or until two minutes have passed without a link outside. */
 #ifndef CORE_GOSSIP_ACKNOWLEDGEMENT_H
 #define CORE_GOSSIP_ACKNOWLEDGEMENT_H
 
@@ -7,17 +18,20 @@
 
 /* --- sync.c: waiting for acknowledgements --------------------------------- */
 
-/* Records that own messages were queued on these links. */
+/* Records that messages which this peer published were queued on the links
+ * `to`. */
 void sync_queued(struct step *s, link_set to, const struct slice *v);
 void sync_begin(struct step *s);
-/* Emits EF_SYNCED if all messages are acknowledged. Otherwise it pings a
- * neighbor, or sends them again. */
+/* Advances a wait for acknowledgements: emits EF_SYNCED once they are complete,
+ * and otherwise pings a neighbor or resends the messages. */
 void sync_pump(struct step *s);
 /* Records which messages the reply to a new Liveliness will acknowledge. */
 void sync_pinged(struct step *s, uint8_t slot);
-/* Handles the reply to that Liveliness. */
+/* Handles a ping's reply, which acknowledges the messages queued before the
+ * ping. */
 void sync_answered(struct step *s, uint8_t slot);
-/* Counts own messages in a neighbor's Have as acknowledged. */
+/* Counts this peer's messages as acknowledged if the neighbor announces
+ * them. */
 void sync_on_have(struct step *s, uint8_t slot,
 		  const struct range_list *ranges);
 void sync_set_single(struct step *s, bool single);
@@ -25,14 +39,15 @@ void sync_tick(struct step *s);
 
 /* --- resend_queue.c: unacknowledged messages of earlier runs (R23) -------- */
 
-/* Call it after adding messages to one of this peer's runs. */
+/* Adds the run to the resend queue if it is this daemon's and has
+ * unacknowledged messages. Call it after storing messages. */
 void resend_queue_watch(struct step *s, struct origin *r);
 void resend_queue_forget(struct step *s, struct origin *r);
-/* A neighbor has the run's messages up to that seq. */
+/* Marks the run's messages up to `seq` as acknowledged. */
 void resend_queue_release(struct step *s, struct origin *r, uint64_t seq);
-/* Decides whether own messages that the journal has lost are acknowledged or
- * queued. Call it before storing them; slot is LINK_NONE for a client's copy.
- */
+/* Handles this daemon's own messages when they come back after the journal has
+ * lost them: they count as acknowledged, or are queued again. Call it before
+ * storing them. `slot` is LINK_NONE if a local client has supplied them. */
 void resend_queue_recover(struct step *s, struct origin *r,
 			  const struct slice *v, uint8_t slot);
 void resend_queue_pump(struct step *s);
@@ -46,25 +61,31 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev,
 		    bool knows_direct);
 void outage_link_up(struct step *s, uint8_t slot);
 void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m);
-/* A neighbor is fetching old messages, so a push would duplicate them. */
+/* Records that a neighbor is fetching old messages. That postpones pushing the
+ * queue, which would duplicate them. */
 void outage_note_progress(struct step *s);
 void outage_tick(struct step *s);
-/* Sets `holds` and `barred` of the resend queue; sync_pump calls it. */
+/* Advances the outage's state, and updates which links may acknowledge queued
+ * messages (resend.holds and resend.barred). */
 void outage_update(struct step *s);
-/* Returns the links that should get the queued messages without a push. */
+/* Returns the links whose neighbors are expected to fetch the queued messages,
+ * so that these need not be pushed. */
 link_set outage_fetchers(const struct step *s);
 
-/* --- handover.c: announcing a backlog to one neighbor outside (R23) ------- */
+/* --- handover.c: announcing an outage's backlog to one neighbor (R23) ----- */
 
-/* Notes the backlog: own queued messages, and others' that came since then. */
+/* Measures each run's backlog after an outage: this daemon's unacknowledged
+ * messages, and others' messages that arrived since since_ms. */
 void handover_begin(struct step *s, int64_t since_ms);
-/* Call it before the store is announced to the link. */
+/* Decides which backlogs are not announced to a new link yet. Call it before
+ * the store is announced to the link. */
 void handover_link_up(struct step *s, uint8_t slot, link_set outside);
 void handover_forget_link(struct step *s, uint8_t slot);
 void handover_on_have(struct step *s, uint8_t slot,
 		      const struct range_list *ranges);
-/* Tells a waiting link if the carrier is lost or slow. Call it before a Look.
- */
+/* Announces the backlog to another neighbor if the one that was fetching it is
+ * gone or slow. Call it before sending the next Look, or that would count as
+ * unanswered. */
 void handover_replace_carrier(struct step *s, link_set outside);
 void handover_tick(struct step *s);
 int64_t handover_deadline(const struct step *s);

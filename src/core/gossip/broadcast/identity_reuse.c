@@ -10,9 +10,9 @@
 #define EARLY_MS 2000
 #define INCARNATION_MAX (SEQ_MAX / 4)
 
-/* Continues under an incarnation above `used`, and asks the shell to publish
- * the messages in `again` once more. */
-static void rename_run(struct step *s, uint64_t used, struct span again)
+/* Switches this peer's run to an incarnation above `used`. EF_RENAMED asks the
+ * node's caller to publish the messages in `again` once more. */
+static void change_incarnation(struct step *s, uint64_t used, struct span again)
 {
 	struct identity next = *own_run(s->n);
 	struct origin *own = origins_find(&s->g->origins, &next);
@@ -32,8 +32,9 @@ static void rename_run(struct step *s, uint64_t used, struct span again)
 
 /* Returns the highest seq from `first` on that the neighbor seems to have known
  * before this process published it, or 0. */
-static uint64_t last_suspect(const struct step *s, const struct run_ages *a,
-			     uint64_t first, int64_t slack_ms)
+static uint64_t last_suspicious_seq(const struct step *s,
+				    const struct run_ages *a, uint64_t first,
+				    int64_t slack_ms)
 {
 	const struct origin *own = origins_find(&s->g->origins, &a->run);
 
@@ -48,9 +49,11 @@ static uint64_t last_suspect(const struct step *s, const struct run_ages *a,
 	return 0;
 }
 
-/* Asks for the neighbor's copy of the last suspect, since a wrong clock or a
- * paused machine has the same signs. */
-static void ask_for_proof(struct step *s, uint8_t slot, struct span suspects)
+/* Requests the neighbor's copy of the last suspicious message, to compare the
+ * bodies. Ages alone prove nothing, because a wrong clock or a paused machine
+ * distorts them too. */
+static void request_copy_to_compare(struct step *s, uint8_t slot,
+				    struct span suspects)
 {
 	struct range *v = effects_room(s->out, sizeof *v);
 
@@ -63,26 +66,28 @@ static void ask_for_proof(struct step *s, uint8_t slot, struct span suspects)
 	s->g->suspects = suspects;
 }
 
-/* Compares a neighbor's ages of this run with its own messages, and renames the
- * run or asks for proof if they conflict. During the first links all messages
- * are checked, because a single machine sets `taken` without any neighbor. */
-static void check_own(struct step *s, uint8_t slot, const struct run_ages *a,
-		      uint64_t used)
+/* Compares a neighbor's ages of this peer's run with what this process has
+ * published. On a conflict it changes the incarnation, or requests a copy as
+ * proof. Shortly after the first link it checks acknowledged messages too,
+ * because a lone daemon acknowledges its own. */
+static void check_for_identity_reuse(struct step *s, uint8_t slot,
+				     const struct run_ages *a, uint64_t used)
 {
 	int64_t linked_ms = s->now - s->g->evicted_runs.begun_ms;
-	/* A neighbor that has left may return with wrong ages. */
+	/* Trust the ages without proof only at the start, and only if no
+	 * neighbor was lost: it may return with wrong ages. */
 	bool early = linked_ms < EARLY_MS && s->g->settling.keep_until_ms == 0;
 	struct span v = { s->now < s->g->history_ms ? 1 : s->g->taken + 1,
 			  s->n->stats.published };
 	bool certain = a->stamps[a->n - 1].seq > v.last;
 
 	if (!certain)
-		v.last = last_suspect(s, a, v.first,
-				      SLACK_MS + (early ? linked_ms : 0));
+		v.last = last_suspicious_seq(
+			s, a, v.first, SLACK_MS + (early ? linked_ms : 0));
 	if (certain || (early && v.last > 0))
-		rename_run(s, used, v);
+		change_incarnation(s, used, v);
 	else if (v.last > 0)
-		ask_for_proof(s, slot, v);
+		request_copy_to_compare(s, slot, v);
 }
 
 void identity_reuse_on_ages(struct step *s, uint8_t slot,
@@ -103,9 +108,9 @@ void identity_reuse_on_ages(struct step *s, uint8_t slot,
 			used = larger(used, a->run.incarnation);
 	}
 	if (same != NULL)
-		check_own(s, slot, same, used);
+		check_for_identity_reuse(s, slot, same, used);
 	else if (used > own.incarnation && s->n->stats.published == 0)
-		rename_run(s, used, (struct span){ 1, 0 });
+		change_incarnation(s, used, (struct span){ 1, 0 });
 }
 
 bool identity_reuse_concerns(const struct step *s, uint8_t slot,
@@ -121,5 +126,5 @@ void identity_reuse_on_conflict(struct step *s, const struct origin *r,
 				uint64_t seq)
 {
 	if (r->pinned && seq == s->g->suspects.last)
-		rename_run(s, r->id.incarnation, s->g->suspects);
+		change_incarnation(s, r->id.incarnation, s->g->suspects);
 }

@@ -1,18 +1,20 @@
-/* Messages along links: which of them can take any, and how long it is
- * reasonable to wait for what comes by itself. */
+/* Sends and resends messages on links, and computes how long to wait before an
+ * announced message is requested. */
 #include "core/gossip/broadcast/broadcast.h"
 
-#define ASK_RTTS 2 /* TO1 in round trips of the slowest link */
+/* An announced message is requested after this many round trips of the slowest
+ * link. */
+#define ASK_RTTS 2
 
 link_set tree_usable(const struct step *s)
 {
 	return (link_set)(s->n->up & ~s->g->behind);
 }
 
-/* TO1: longer than a round trip, or healthy trees would graft. Simulated with
- * 4,000 peers and 1 % of them replaced every second: at 3, 2 and 1.5 x the
- * largest one 0.018, 0.024 and 0.029 copies too many, and a 99th percentile of
- * 866, 740 and 644 ms. */
+/* The wait must exceed a round trip, or messages in flight would be requested.
+ * In a simulation of 4,000 peers, with 1 % replaced every second, 3, 2 and 1.5
+ * round trips gave 0.018, 0.024 and 0.029 redundant copies, and a 99th
+ * percentile of 866, 740 and 644 ms. */
 int64_t pull_ask_after(const struct neighbors *n)
 {
 	const struct config_gossip *c = &n->config->gossip;

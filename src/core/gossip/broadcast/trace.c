@@ -1,10 +1,12 @@
-/* Answers a Look with this peer's neighbors, the route of the traced message,
- * and the range of messages that it has received from that one on. */
+/* Answers a Look frame, which asks for this peer's neighbors and may name a
+ * message. The answer says how that message arrived, and how many consecutive
+ * later ones have arrived too. */
 #include "core/gossip/broadcast/broadcast.h"
 
-/* Returns the seq up to which `absent` may lack messages that never came: those
- * of an earlier record of the run, and those that a full set has dropped. */
-static uint64_t unsure_through(const struct origin *r)
+/* Returns the seq up to which it is unknown whether messages really arrived.
+ * r->absent says nothing about a dropped record of the run, and loses its
+ * oldest ranges when it is full. */
+static uint64_t last_uncertain_seq(const struct origin *r)
 {
 	return r->absent.n >= RANGES_SPANS_MAX / 2
 		       ? larger(r->retired, r->absent.v[0].first)
@@ -16,11 +18,12 @@ static uint64_t unsure_through(const struct origin *r)
 static bool cut_to_received(const struct origin *r, struct span *v)
 {
 	return ranges_cut(&r->held, v) ||
-	       (v->first > unsure_through(r) && ranges_cut(&r->covered, v) &&
-		!ranges_cut(&r->absent, v) && !ranges_cut(&r->known, v));
+	       (v->first > last_uncertain_seq(r) &&
+		ranges_cut(&r->covered, v) && !ranges_cut(&r->absent, v) &&
+		!ranges_cut(&r->known, v));
 }
 
-static uint64_t received_through(const struct origin *r, uint64_t seq)
+static uint64_t last_consecutive_received(const struct origin *r, uint64_t seq)
 {
 	struct span v = { seq, SEQ_MAX };
 
@@ -29,14 +32,15 @@ static uint64_t received_through(const struct origin *r, uint64_t seq)
 	return v.first - 1;
 }
 
-static void view_message(const struct step *s, const struct msg_look *m,
-			 struct msg_view *out)
+static void describe_traced_message(const struct step *s,
+				    const struct msg_look *m,
+				    struct msg_view *out)
 {
 	const struct origin *r = origins_find(&s->g->origins, &m->origin);
 	const struct stored *held = r != NULL ? store_find(r, m->seq) : NULL;
 
 	out->says_through = true;
-	out->through = received_through(r, m->seq);
+	out->through = last_consecutive_received(r, m->seq);
 	if (held == NULL)
 		return;
 	out->holds_message = out->says_age = true;
@@ -57,5 +61,5 @@ void trace_view(const struct step *s, const struct msg_look *m,
 				  .count = count,
 				  .peers = { peers, count } };
 	if (m->names_message)
-		view_message(s, m, out);
+		describe_traced_message(s, m, out);
 }

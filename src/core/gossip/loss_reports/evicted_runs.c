@@ -8,9 +8,15 @@
  * because the messages may still be fetched from another. */
 #include "core/gossip/loss_reports/loss_reports.h"
 
-#define LOOK_MS 1000  /* time for more links to follow the first */
-#define SLACK_MS 1000 /* peers receive a message at different times */
-#define ALONE_MS 3000 /* longer than a start takes to find its neighbors */
+/* How long after the first link the neighbors' reports are evaluated, so that
+ * more links can come up. */
+#define LOOK_MS 1000
+/* The tolerance for comparing times, because peers receive a message at
+ * different moments. */
+#define SLACK_MS 1000
+/* A longer time without links counts as an outage. A normal start finds
+ * neighbors sooner. */
+#define ALONE_MS 3000
 
 void evicted_runs_link_up(struct step *s)
 {
@@ -32,9 +38,9 @@ void evicted_runs_link_down(struct step *s, uint8_t slot)
 	m->heard_ms = MAX(m->heard_ms, s->n->links[slot].info.heard_ms);
 }
 
-/* Fills in `gone` of a Have. Until look() has run, this peer cannot tell which
- * older runs it lacks, and sends 0 for "not yet known". One that has been alone
- * has nobody else to learn from. */
+/* Sends 0, for "not yet known", until this peer has evaluated its neighbors'
+ * reports. The exception is the first link after an outage, because there is no
+ * other neighbor to learn from. */
 void evicted_runs_say(const struct step *s, uint8_t slot, struct msg_have *m)
 {
 	int64_t gone_ms = s->n->links[slot].ages ? s->g->store.unnamed_ms
@@ -64,10 +70,10 @@ void evicted_runs_on_have(struct step *s, uint8_t slot,
 				  : STORE_NOTHING_GONE;
 }
 
-/* Returns the earliest `gone` time that the neighbors have reported, up to
- * which all of them have evicted runs. Returns STORE_NOTHING_GONE if one of
- * them has evicted no run, or none has reported. */
-static int64_t gone_everywhere(const struct step *s)
+/* Returns the time up to which all reporting neighbors have evicted whole runs.
+ * Returns STORE_NOTHING_GONE if one of them has evicted no run, or none has
+ * reported. */
+static int64_t common_eviction_time(const struct step *s)
 {
 	int64_t gone_ms = INT64_MAX;
 
@@ -81,7 +87,7 @@ static int64_t gone_everywhere(const struct step *s)
 }
 
 /* Returns whether a neighbor is still announcing its store. */
-static bool is_being_told(const struct step *s)
+static bool is_receiving_inventory(const struct step *s)
 {
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		if (s->n->links[i].up && s->g->links[i].telling)
@@ -89,12 +95,13 @@ static bool is_being_told(const struct step *s)
 	return false;
 }
 
-/* Evaluates the neighbors' reports, once per run. Runs that were evicted before
- * the first link are noted as gone here too. Otherwise a peer whose neighbors
- * are all new would not learn of its loss. */
-static void look(struct step *s)
+/* Emits EF_MISSED if all neighbors have evicted runs that a resumed consumer
+ * has not seen. Called once. Runs evicted before the first link are noted as
+ * gone here too, or a peer whose neighbors are all new would not learn of its
+ * loss. */
+static void report_missed_runs(struct step *s)
 {
-	int64_t gone_ms = gone_everywhere(s);
+	int64_t gone_ms = common_eviction_time(s);
 	struct effect *e;
 
 	if (gone_ms == STORE_NOTHING_GONE)
@@ -109,11 +116,12 @@ static void look(struct step *s)
 	e->missed.to_ms = gone_ms;
 }
 
-/* Tells the running consumers if runs came and went while there was no link. */
-static void look_after_outage(struct step *s)
+/* Tells the running consumers if whole runs were published and evicted while
+ * this peer had no link. */
+static void report_outage_losses(struct step *s)
 {
 	struct gossip *g = s->g;
-	int64_t gone_ms = earlier(gone_everywhere(s), g->audit.linked_ms);
+	int64_t gone_ms = earlier(common_eviction_time(s), g->audit.linked_ms);
 
 	if (gone_ms > g->evicted_runs.cut_ms + SLACK_MS) {
 		store_note_unnamed(&g->store, gone_ms);
@@ -129,12 +137,12 @@ void evicted_runs_tick(struct step *s)
 
 	if (m->heard_ms == 0)
 		m->heard_ms = s->now;
-	if (m->cut_ms != 0 && s->n->up != 0 && !is_being_told(s) &&
+	if (m->cut_ms != 0 && s->n->up != 0 && !is_receiving_inventory(s) &&
 	    s->now >= s->g->audit.linked_ms + LOOK_MS)
-		look_after_outage(s);
+		report_outage_losses(s);
 	if (m->look_ms == 0 || s->now < m->look_ms)
 		return;
-	m->look_ms = is_being_told(s) ? s->now + LOOK_MS : NEVER_MS;
+	m->look_ms = is_receiving_inventory(s) ? s->now + LOOK_MS : NEVER_MS;
 	if (m->look_ms == NEVER_MS)
-		look(s);
+		report_missed_runs(s);
 }

@@ -39,8 +39,8 @@ bool guarantee_is_audited(const struct step *s, const struct origin *r)
 
 void guarantee_note_absent(struct step *s, struct origin *r, struct span v)
 {
-	/* A full set would merge two spans, and so include messages that did
-	 * arrive. */
+	/* Drop the oldest span if the set is full. Otherwise ranges_add would
+	 * merge two spans, and mark messages as absent that did arrive. */
 	if (r->absent.n >= RANGES_SPANS_MAX)
 		ranges_forget_first(&r->absent);
 	(void)!ranges_add(&r->absent, v.first, v.last, NULL);

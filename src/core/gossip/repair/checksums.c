@@ -15,32 +15,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PARTS 16   /* of a bucket that differs */
-#define FEW_RUNS 8 /* are announced without another round */
+#define PARTS 16 /* a bucket that differs is split into about this many */
+/* A differing bucket with at most this many runs is announced instead of split
+ * again. */
+#define FEW_RUNS 8
 #define BUCKETS_MAX 512
 #define ROUNDS_MAX 5
 
-/* If either sum is equal, the receiver needs nothing from the bucket. */
+/* Two checksums over a group of runs. If either is equal on both sides, the
+ * receiver needs nothing from these runs. */
 struct bucket {
-	uint64_t first, last; /* incarnations */
-	uint64_t held;        /* unaffected by runs that are no longer named */
-	uint64_t seen;        /* unaffected by evictions */
+	uint64_t first, last; /* the range of incarnations (start times) */
+	/* The checksum of the stored seqs. It omits evicted runs that are too
+	 * old to be announced. */
+	uint64_t held;
+	uint64_t seen; /* the checksum of the received seqs, even if evicted */
 };
 
 struct buckets {
-	struct bucket *v; /* ascending */
+	struct bucket *v; /* sorted by incarnation */
 	size_t n;
 };
 
 /* Converts between the byte orders of the host and the wire. */
-static void convert(struct buckets l)
+static void convert_byte_order(struct buckets l)
 {
 	for (struct bucket *b = l.v; b < l.v + l.n; b++)
 		*b = (struct bucket){ htole64(b->first), htole64(b->last),
 				      htole64(b->held), htole64(b->seen) };
 }
 
-static int locate(const void *incarnation, const void *bucket)
+static int compare_to_bucket(const void *incarnation, const void *bucket)
 {
 	uint64_t x = *(const uint64_t *)incarnation;
 	const struct bucket *b = bucket;
@@ -48,30 +53,31 @@ static int locate(const void *incarnation, const void *bucket)
 	return (x > b->last) - (x < b->first);
 }
 
-static struct bucket *bucket_of(struct buckets l, const struct origin *r)
+static struct bucket *find_bucket(struct buckets l, const struct origin *r)
 {
-	return bsearch(&r->id.incarnation, l.v, l.n, sizeof *l.v, locate);
+	return bsearch(&r->id.incarnation, l.v, l.n, sizeof *l.v,
+		       compare_to_bucket);
 }
 
-static uint64_t mix(uint64_t h, uint64_t a, uint64_t b)
+static uint64_t hash_two_words(uint64_t h, uint64_t a, uint64_t b)
 {
 	uint64_t words[] = { htole64(a), htole64(b) };
 
 	return le64toh(hash_keyed(htole64(h), words, sizeof words));
 }
 
-static uint64_t mix_spans(uint64_t h, const struct ranges *l, uint64_t above)
+static uint64_t hash_spans(uint64_t h, const struct ranges *l, uint64_t above)
 {
 	for (size_t i = 0; i < l->n; i++)
 		if (l->v[i].last > above)
-			h = mix(h, larger(l->v[i].first, above + 1),
-				l->v[i].last);
+			h = hash_two_words(h, larger(l->v[i].first, above + 1),
+					   l->v[i].last);
 	return h;
 }
 
-/* Returns whether the run lacks neither ages nor messages. Others are in no
- * sum, and so are announced in both directions. */
-static bool is_complete(const struct origin *r)
+/* Returns whether the run lacks neither ages nor messages. Incomplete runs are
+ * in no checksum, and so are announced in both directions. */
+static bool is_run_complete(const struct origin *r)
 {
 	uint64_t head = timeline_head(&r->timeline).seq;
 	struct span gap;
@@ -79,38 +85,40 @@ static bool is_complete(const struct origin *r)
 	return r->dated && head > 0 && !ranges_gap(&r->covered, 1, head, &gap);
 }
 
-static void add(const struct step *s, struct bucket *b, const struct origin *r,
-		uint64_t round)
+static void add_run_to_checksums(const struct step *s, struct bucket *b,
+				 const struct origin *r, uint64_t round)
 {
 	const struct addr *a = &r->id.addr;
 	uint64_t head = timeline_head(&r->timeline).seq, h;
 
 	h = le64toh(hash_keyed(htole64(round), a->ip, sizeof a->ip));
-	h = mix(mix(h, a->family, a->port), r->id.incarnation, head);
+	h = hash_two_words(hash_two_words(h, a->family, a->port),
+			   r->id.incarnation, head);
 	if (ages_names(s, r))
-		b->held ^= mix_spans(h, &r->held, 0);
-	b->seen ^= mix_spans(h, &r->absent, r->skipped);
+		b->held ^= hash_spans(h, &r->held, 0);
+	b->seen ^= hash_spans(h, &r->absent, r->skipped);
 }
 
 static void send_buckets(struct step *s, uint8_t slot, struct buckets l,
 			 struct msg_have m)
 {
-	convert(l);
+	convert_byte_order(l);
 	m.sums = (struct bytes){ (const uint8_t *)l.v, l.n * sizeof *l.v };
 	say(s, link_bit(slot), MSG_HAVE)->have = m;
 }
 
-/* --- the sender --- */
+/* --- the side that announces its store --- */
 
-static int ascending(const void *a, const void *b)
+static int compare_uint64(const void *a, const void *b)
 {
 	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 
 	return (x > y) - (x < y);
 }
 
-/* Appends buckets for n sorted incarnations, as far as there is room. */
-static void divide(struct buckets *out, const uint64_t *v, size_t n)
+/* Divides n sorted start times into about PARTS buckets, and appends those to
+ * *out, up to BUCKETS_MAX. */
+static void split_into_buckets(struct buckets *out, const uint64_t *v, size_t n)
 {
 	size_t size = (size_t)larger(n / PARTS + 1, FEW_RUNS / 2);
 
@@ -122,10 +130,11 @@ static void divide(struct buckets *out, const uint64_t *v, size_t n)
 	}
 }
 
-/* Marks the runs in `differ` to be announced, and returns the buckets of the
- * next round. There are none where the receiver knows no run. */
-static struct buckets refine(struct step *s, uint8_t slot,
-			     struct buckets differ)
+/* Marks the runs in the differing buckets to be announced, and returns smaller
+ * buckets for the next round. A bucket in which the receiver knows no run is
+ * not split. */
+static struct buckets split_differing_buckets(struct step *s, uint8_t slot,
+					      struct buckets differ)
 {
 	struct origins *o = &s->g->origins;
 	uint64_t *v = malloc(((size_t)origins_count(o) + 1) * sizeof *v);
@@ -134,7 +143,7 @@ static struct buckets refine(struct step *s, uint8_t slot,
 
 	next.v = effects_room(s->out, BUCKETS_MAX * sizeof *next.v);
 	for (struct origin *r = o->table; r != NULL; r = r->hh.next) {
-		const struct bucket *b = bucket_of(differ, r);
+		const struct bucket *b = find_bucket(differ, r);
 
 		if (b == NULL)
 			continue;
@@ -143,24 +152,26 @@ static struct buckets refine(struct step *s, uint8_t slot,
 			v[n++] = r->id.incarnation;
 	}
 	if (n > 0)
-		qsort(v, n, sizeof *v, ascending);
+		qsort(v, n, sizeof *v, compare_uint64);
 	for (size_t i = 0; i < differ.n && next.v != NULL; i++) {
 		size_t from = end;
 
 		while (end < n && v[end] <= differ.v[i].last)
 			end++;
 		if (end - from > FEW_RUNS)
-			divide(&next, v + from, end - from);
+			split_into_buckets(&next, v + from, end - from);
 	}
 	free(v);
 	return next;
 }
 
-/* Sends the next round, or ends the comparison. */
-static void ask(struct step *s, uint8_t slot, struct buckets differ)
+/* Sends checksums for the parts of the buckets that differ, or ends the
+ * comparison. */
+static void send_next_checksums(struct step *s, uint8_t slot,
+				struct buckets differ)
 {
 	struct walk *w = &s->g->links[slot].walk;
-	struct buckets next = refine(s, slot, differ);
+	struct buckets next = split_differing_buckets(s, slot, differ);
 	struct msg_have m = { .all = true, .more = true };
 
 	w->round = 0;
@@ -169,11 +180,11 @@ static void ask(struct step *s, uint8_t slot, struct buckets differ)
 	m.round = w->round = 1 + rng_below(&s->n->rng, SEQ_MAX);
 	w->nonce = s->n->links[slot].ping_nonce;
 	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
-		struct bucket *b = bucket_of(next, r);
+		struct bucket *b = find_bucket(next, r);
 
-		if (b == NULL || !is_complete(r))
+		if (b == NULL || !is_run_complete(r))
 			continue;
-		add(s, b, r, w->round);
+		add_run_to_checksums(s, b, r, w->round);
 		if (!identity_reuse_concerns(s, slot, r))
 			r->summed |= link_bit(slot);
 	}
@@ -186,10 +197,11 @@ void checksums_begin(struct step *s, uint8_t slot)
 
 	s->g->links[slot].walk.omits = link_bit(slot);
 	ages_send_urgent(s, slot);
-	ask(s, slot, (struct buckets){ &all, 1 });
+	send_next_checksums(s, slot, (struct buckets){ &all, 1 });
 }
 
-/* A timeout would announce everything on just those links that are too slow. */
+/* A later ping's reply shows that the checksums went unanswered. A timeout
+ * instead would cause a full announcement on exactly the slowest links. */
 bool checksums_on_ping_reply(struct step *s, uint8_t slot)
 {
 	struct walk *w = &s->g->links[slot].walk;
@@ -200,27 +212,29 @@ bool checksums_on_ping_reply(struct step *s, uint8_t slot)
 	return true;
 }
 
-/* --- the receiver --- */
+/* --- the side that answers checksums --- */
 
-static bool agree(const struct bucket *a, const struct bucket *b)
+static bool checksums_match(const struct bucket *a, const struct bucket *b)
 {
 	return a->held == b->held || a->seen == b->seen;
 }
 
-/* Returns whether the run's messages need not be kept for the neighbor. Own
- * ones count as acknowledged then, so the neighbor has to hold them. */
-static bool settles(const struct origin *r, const struct bucket *own,
-		    const struct bucket *theirs)
+/* Returns whether the checksums show that the neighbor does not need the run's
+ * messages. This peer's own messages may then count as acknowledged, so the
+ * neighbor must still store those. */
+static bool neighbor_has_run(const struct origin *r, const struct bucket *own,
+			     const struct bucket *theirs)
 {
-	return r->pinned ? own->held == theirs->held : agree(own, theirs);
+	return r->pinned ? own->held == theirs->held
+			 : checksums_match(own, theirs);
 }
 
-/* Returns the buckets that differ to the sender, with this peer's sums.
- * `theirs` has room for those behind it. An early link has to announce the runs
- * that are held here: their ages may lack a downtime, and hooks ask who holds
- * them. */
-static void answer(struct step *s, uint8_t slot, struct buckets theirs,
-		   uint64_t round)
+/* Replies with this peer's checksums for the buckets that differ. theirs.v must
+ * have room for twice theirs.n buckets. On an `early` link, stored runs are
+ * made to differ, so that the neighbor announces them: their ages here may lack
+ * a downtime, and hooks ask who holds them. */
+static void answer_checksums(struct step *s, uint8_t slot,
+			     struct buckets theirs, uint64_t round)
 {
 	struct buckets own = { theirs.v + theirs.n, theirs.n };
 	bool early = s->g->links[slot].early;
@@ -229,21 +243,22 @@ static void answer(struct step *s, uint8_t slot, struct buckets theirs,
 		own.v[i] = (struct bucket){ .first = theirs.v[i].first,
 					    .last = theirs.v[i].last };
 	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
-		struct bucket *b = bucket_of(own, r);
+		struct bucket *b = find_bucket(own, r);
 
-		if (b != NULL && is_complete(r) && !(early && r->held.n > 0))
-			add(s, b, r, round);
+		if (b != NULL && is_run_complete(r) &&
+		    !(early && r->held.n > 0))
+			add_run_to_checksums(s, b, r, round);
 	}
 	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
-		const struct bucket *b = bucket_of(own, r);
+		const struct bucket *b = find_bucket(own, r);
 
-		if (b != NULL && is_complete(r) && !early &&
-		    settles(r, b, &theirs.v[b - own.v]))
+		if (b != NULL && is_run_complete(r) && !early &&
+		    neighbor_has_run(r, b, &theirs.v[b - own.v]))
 			settled_note(r, slot, 1, ranges_newest(&r->held));
 	}
 	own.n = 0;
 	for (size_t i = 0; i < theirs.n; i++)
-		if (!agree(&own.v[i], &theirs.v[i]))
+		if (!checksums_match(&own.v[i], &theirs.v[i]))
 			own.v[own.n++] = own.v[i];
 	send_buckets(s, slot, own, (struct msg_have){ .round = round });
 }
@@ -256,17 +271,19 @@ bool checksums_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 	    m->sums.n % sizeof *l.v != 0)
 		return false;
 	l.v = effects_room(s->out, (2 * l.n + 1) * sizeof *l.v);
+	/* The sender recovers from the missing answer in
+	 * checksums_on_ping_reply. */
 	if (l.v == NULL)
-		return false; /* see checksums_on_ping_reply */
+		return false;
 	if (l.n > 0)
 		memcpy(l.v, m->sums.at, m->sums.n);
-	convert(l);
+	convert_byte_order(l);
 	if (m->all) {
-		answer(s, slot, l, m->round);
+		answer_checksums(s, slot, l, m->round);
 		return false;
 	}
 	if (m->round != s->g->links[slot].walk.round)
 		return false;
-	ask(s, slot, l);
+	send_next_checksums(s, slot, l);
 	return true;
 }

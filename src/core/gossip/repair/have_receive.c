@@ -1,14 +1,17 @@
-/* What neighbors say that they have (R9): it is noted as wanted, unless it is
- * history that the user does not want. */
+/* Handles a neighbor's announcement of messages, the Have frame (R9). Missing
+ * messages are scheduled for fetching, unless catch_up = no skips them as
+ * old. */
 #include "core/gossip/repair/repair.h"
 #include "core/gossip/broadcast/broadcast.h"
 #include "core/gossip/loss_reports/loss_reports.h"
 #include "core/gossip/store/retention.h"
 
-/* catch_up = no, with neighbors that send no ages: history is what the first
- * one that holds anything announces, to its last part, and what others announce
- * meanwhile. What only others hold is fetched, but not delivered. */
-static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
+/* Returns whether to skip the announced messages as old, with catch_up = no and
+ * a neighbor that sends no ages. That applies until the first neighbor with any
+ * messages has announced its whole store. Old messages that others announce
+ * later are fetched, but not delivered. */
+static bool announces_old_messages(struct step *s, uint8_t slot,
+				   const struct msg_have *m)
 {
 	struct gossip *g = s->g;
 
@@ -27,9 +30,10 @@ static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
 	return true;
 }
 
-/* With what came before it: others may hold more of that. False: the ages of
- * the run are known, and decide instead. */
-static bool skip(struct step *s, const struct range *v)
+/* Skips the run's messages up to v->last, including earlier ones that other
+ * neighbors may hold. Returns false if the run's ages are known and decide
+ * instead, or when out of memory. */
+static bool skip_old_messages(struct step *s, const struct range *v)
 {
 	struct origin *r = gossip_record(s, &v->run);
 
@@ -40,14 +44,15 @@ static bool skip(struct step *s, const struct range *v)
 	return true;
 }
 
-/* Those that are sent it say so, too, but have it from us. */
-static void note_heard(struct origin *r, uint8_t slot)
+/* Records that the neighbor has its own source for the run. A neighbor to which
+ * this peer forwards the run does not count. */
+static void record_alternative_source(struct origin *r, uint8_t slot)
 {
 	if ((r->eager & link_bit(slot)) == 0)
 		r->heard = (link_set)(r->heard | link_bit(slot));
 }
 
-static bool ends_run(const struct range_list *list, size_t i)
+static bool is_last_range_of_run(const struct range_list *list, size_t i)
 {
 	return i + 1 == list->n ||
 	       !identity_equal(&list->v[i].run, &list->v[i + 1].run);
@@ -56,7 +61,8 @@ static bool ends_run(const struct range_list *list, size_t i)
 void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct announcement a = { .link = slot, .graft = !m->all };
-	bool history = is_history(s, slot, m), bad = false, refused = false;
+	bool history = announces_old_messages(s, slot, m), bad = false,
+	     refused = false;
 	unsigned looks = LOOKS;
 
 	for (size_t i = 0; i < m->ranges.n; i++) {
@@ -64,26 +70,27 @@ void have_receive(struct step *s, uint8_t slot, const struct msg_have *m)
 		struct origin *r = origins_find(&s->g->origins, &v->run);
 		struct range left = *v;
 
-		/* While this peer fetches a backlog, nothing comes by itself.
-		 */
+		/* Wait for the broadcast to bring new messages, unless this
+		 * peer is fetching the run's backlog: then nothing arrives
+		 * unrequested. */
 		a.due_ms = s->now;
 		if (!m->all && (r == NULL || !r->fetched || !r->trails))
 			a.due_ms += pull_ask_after(s->n);
 		if (r != NULL) {
 			r->announced = larger(r->announced, v->last);
-			note_heard(r, slot);
+			record_alternative_source(r, slot);
 			have_known(s, r, v->first, v->last, slot);
 			settled_note(r, slot, v->first, v->last);
 			trail_on_have(s, slot, r, v->last);
 		}
 		if (identity_equal(&v->run, own_run(s->n)))
 			bad |= v->last > s->n->stats.published;
-		else if (!(history && skip(s, v)) &&
+		else if (!(history && skip_old_messages(s, v)) &&
 			 !pull_announce(s, &left, &a, &looks)) {
 			refused = true;
 			want_backlog_add(s, slot, &left, a.graft);
 		}
-		if (r != NULL && !m->all && ends_run(&m->ranges, i))
+		if (r != NULL && !m->all && is_last_range_of_run(&m->ranges, i))
 			behind_on_have(s, r, slot, v->last);
 	}
 	s->g->links[slot].have_ms = s->now;

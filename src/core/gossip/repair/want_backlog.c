@@ -1,22 +1,25 @@
-/* The backlog of announced messages that could not be added to the wants,
- * because of their limit or a lack of memory. Each link has a list, which is
- * retried until there is room. */
+/* Holds announced ranges that did not fit into the table of messages to fetch
+ * (wants.h), because of its limit or a lack of memory. Each link has a queue,
+ * which is retried until there is room. */
 #include "base/array.h"
 #include "core/gossip/repair/repair.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define UNNOTED_MAX 65536 /* ranges of a link: 4 MiB */
-#define UNNOTED_FIRST 16
-#define UNNOTED_MS 100 /* between retries */
-#define TURNS 4 /* recent entries that a range may extend; runs interleave */
+#define BACKLOG_MAX 65536 /* the most queued ranges for one link: 4 MiB */
+#define FIRST_CAPACITY 16
+#define RETRY_MS 100 /* the pause between two retries of a link's queue */
+/* A new range may be merged into one of this many last entries, because the
+ * ranges of several runs interleave. */
+#define MERGE_LOOKBACK 4
 
 /* Merges the range into a recent entry that it adjoins. Returns whether it
  * did. */
-static bool join(struct want_backlog *l, const struct range *v, bool graft)
+static bool merge_into_recent_range(struct want_backlog *l,
+				    const struct range *v, bool graft)
 {
-	for (size_t i = l->n; i > 0 && l->n - i < TURNS; i--) {
+	for (size_t i = l->n; i > 0 && l->n - i < MERGE_LOOKBACK; i--) {
 		struct want_backlog_range *u = &l->v[l->first + i - 1];
 
 		if (u->graft == graft && have_join(&u->range, v))
@@ -27,7 +30,7 @@ static bool join(struct want_backlog *l, const struct range *v, bool graft)
 
 static bool make_room(struct want_backlog *l)
 {
-	size_t cap = l->cap ? l->cap * 2 : UNNOTED_FIRST;
+	size_t cap = l->cap ? l->cap * 2 : FIRST_CAPACITY;
 
 	if (l->first + l->n < l->cap)
 		return true;
@@ -36,7 +39,7 @@ static bool make_room(struct want_backlog *l)
 		l->first = 0;
 		return true;
 	}
-	return cap <= 2 * UNNOTED_MAX && ARRAY_RESIZE(l->v, l->cap, cap);
+	return cap <= 2 * BACKLOG_MAX && ARRAY_RESIZE(l->v, l->cap, cap);
 }
 
 void want_backlog_add(struct step *s, uint8_t slot, const struct range *v,
@@ -45,11 +48,11 @@ void want_backlog_add(struct step *s, uint8_t slot, const struct range *v,
 	struct want_backlog *l;
 
 	if (slot >= LINK_SLOTS)
-		return; /* other links will announce it */
+		return; /* the link is gone; others will announce the range */
 	l = &s->g->links[slot].backlog;
-	if (join(l, v, graft))
+	if (merge_into_recent_range(l, v, graft))
 		return;
-	if (l->n < UNNOTED_MAX && make_room(l)) {
+	if (l->n < BACKLOG_MAX && make_room(l)) {
 		l->v[l->first + l->n++] =
 			(struct want_backlog_range){ *v, graft };
 		s->g->backlogged |= link_bit(slot);
@@ -60,7 +63,7 @@ void want_backlog_add(struct step *s, uint8_t slot, const struct range *v,
 
 /* Retries the link's backlog, as if the link had just announced it. Ranges that
  * are refused again stay at the front. */
-static void note(struct step *s, uint8_t slot)
+static void retry_link_backlog(struct step *s, uint8_t slot)
 {
 	const struct wants *w = &s->g->wants;
 	struct want_backlog *l = &s->g->links[slot].backlog;
@@ -68,7 +71,7 @@ static void note(struct step *s, uint8_t slot)
 	unsigned looks = LOOKS;
 	size_t i = 0, kept = 0;
 
-	if (l->n == 0 || s->now - l->tried_ms < UNNOTED_MS)
+	if (l->n == 0 || s->now - l->tried_ms < RETRY_MS)
 		return;
 	v = l->v + l->first;
 	l->tried_ms = s->now;
@@ -91,7 +94,7 @@ void want_backlog_tick(struct step *s)
 
 	for (uint8_t i = 0; s->g->backlogged != 0 && i < LINK_SLOTS; i++) {
 		if (s->n->links[i].up)
-			note(s, i);
+			retry_link_backlog(s, i);
 		if (s->g->links[i].backlog.n > 0)
 			left |= link_bit(i);
 	}
@@ -105,8 +108,8 @@ int64_t want_backlog_deadline(const struct step *s)
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
 		const struct want_backlog *l = &s->g->links[i].backlog;
 
-		if (l->n > 0 && l->tried_ms + UNNOTED_MS < due)
-			due = l->tried_ms + UNNOTED_MS;
+		if (l->n > 0 && l->tried_ms + RETRY_MS < due)
+			due = l->tried_ms + RETRY_MS;
 	}
 	return due;
 }

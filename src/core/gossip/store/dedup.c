@@ -8,7 +8,8 @@
 #include <stdlib.h>
 
 #define FIRST_CAPACITY 8
-#define BUCKETS_PER_ENTRY 16 /* a new message mostly finds its bucket empty */
+/* The table is sparse, so that a new message usually finds its bucket empty. */
+#define BUCKETS_PER_ENTRY 16
 
 struct dedup_entry {
 	struct hash128 hash;
@@ -34,12 +35,13 @@ void dedup_clear(struct dedup *d)
 	d->capacity = d->evicted = d->newest = 0;
 }
 
-static struct dedup_entry *entry(const struct dedup *d, uint32_t number)
+static struct dedup_entry *entry_by_number(const struct dedup *d,
+					   uint32_t number)
 {
 	return &d->ring[number & (d->capacity - 1)];
 }
 
-static uint32_t *bucket(const struct dedup *d, struct hash128 h)
+static uint32_t *bucket_for_hash(const struct dedup *d, struct hash128 h)
 {
 	return &d->buckets[h.low & (d->capacity * BUCKETS_PER_ENTRY - 1)];
 }
@@ -50,17 +52,19 @@ void dedup_hash(const struct dedup *d, const struct slice *v,
 	for (uint64_t seq = v->first; seq <= v->last; seq++, hashes++) {
 		*hashes = hash128_of(&d->secret, batch_body(v->batch, seq),
 				     batch_body_bytes(v->batch, seq));
-		if (d->capacity > 0) /* it loads during the next hash */
-			__builtin_prefetch(bucket(d, *hashes));
+		/* Prefetch the bucket, so that it loads while the next message
+		 * is hashed. */
+		if (d->capacity > 0)
+			__builtin_prefetch(bucket_for_hash(d, *hashes));
 	}
 }
 
-static inline bool contains(const struct dedup *d, struct hash128 h)
+static inline bool contains_hash(const struct dedup *d, struct hash128 h)
 {
-	uint32_t number = d->capacity > 0 ? *bucket(d, h) : 0;
+	uint32_t number = d->capacity > 0 ? *bucket_for_hash(d, h) : 0;
 
 	while (number > d->evicted) {
-		const struct dedup_entry *e = entry(d, number);
+		const struct dedup_entry *e = entry_by_number(d, number);
 
 		if (e->hash.low == h.low && e->hash.high == h.high)
 			return true;
@@ -72,27 +76,27 @@ static inline bool contains(const struct dedup *d, struct hash128 h)
 bool dedup_cut(const struct dedup *d, struct slice *v,
 	       const struct hash128 *hashes)
 {
-	bool known = contains(d, hashes[0]);
+	bool known = contains_hash(d, hashes[0]);
 	uint64_t n = 1;
 
-	while (n < slice_count(v) && contains(d, hashes[n]) == known)
+	while (n < slice_count(v) && contains_hash(d, hashes[n]) == known)
 		n++;
 	v->last = v->first + n - 1;
 	return known;
 }
 
-static inline void insert(struct dedup *d, struct hash128 h)
+static inline void insert_hash(struct dedup *d, struct hash128 h)
 {
-	uint32_t *head = bucket(d, h), number = ++d->newest;
+	uint32_t *head = bucket_for_hash(d, h), number = ++d->newest;
 
 	if (number > d->capacity)
 		d->evicted = number - d->capacity;
-	*entry(d, number) = (struct dedup_entry){ h, *head };
+	*entry_by_number(d, number) = (struct dedup_entry){ h, *head };
 	*head = number;
 }
 
 /* Doubles the capacity. Returns false when out of memory. */
-static bool grow(struct dedup *d)
+static bool double_capacity(struct dedup *d)
 {
 	uint32_t capacity = d->capacity > 0 ? 2 * d->capacity : FIRST_CAPACITY;
 	struct dedup_entry *ring = calloc(capacity, sizeof *ring);
@@ -110,18 +114,19 @@ static bool grow(struct dedup *d)
 	d->capacity = capacity;
 	d->evicted = d->newest = 0;
 	for (uint32_t number = old.evicted; number < old.newest; number++)
-		insert(d, entry(&old, number + 1)->hash);
+		insert_hash(d, entry_by_number(&old, number + 1)->hash);
 	dedup_clear(&old);
 	return true;
 }
 
 void dedup_add(struct dedup *d, const struct hash128 *hashes, uint64_t n)
 {
+	/* Restart the entry numbers before they overflow. */
 	if (d->newest + n > UINT32_MAX)
-		dedup_clear(d); /* the numbers start again */
+		dedup_clear(d);
 	while (d->capacity < DEDUP_MAX && d->newest + n > d->capacity)
-		if (!grow(d))
+		if (!double_capacity(d))
 			break;
 	for (uint64_t i = 0; i < n && d->capacity > 0; i++)
-		insert(d, hashes[i]);
+		insert_hash(d, hashes[i]);
 }

@@ -11,16 +11,21 @@
 #include "base/hash128.h"
 #include "wire/batch.h"
 
-#define DEDUP_MAX 256 /* 22 KiB, which stay in the processor's cache */
+/* The most hashes in the set. It then takes 22 KiB, which stay in the CPU
+ * cache. */
+#define DEDUP_MAX 256
 
 struct dedup_entry;
 
 struct dedup {
-	struct hash128_secret secret; /* keeps senders from choosing hashes */
-	struct dedup_entry *ring;     /* entry n is at n % capacity */
-	uint32_t *buckets;        /* the number of the newest entry in each */
-	uint32_t capacity;        /* 0 or a power of two */
-	uint32_t evicted, newest; /* it holds entries evicted + 1 to newest */
+	/* A random hash key, so that senders cannot craft collisions. */
+	struct hash128_secret secret;
+	struct dedup_entry *ring; /* entry n is at n % capacity */
+	/* The number of the newest entry in each hash bucket. */
+	uint32_t *buckets;
+	uint32_t capacity; /* the size of the ring: 0 or a power of two */
+	/* The set holds the entries numbered evicted + 1 to newest. */
+	uint32_t evicted, newest;
 };
 
 void dedup_init(struct dedup *d, uint64_t random_seed);
@@ -29,8 +34,8 @@ void dedup_clear(struct dedup *d);
 /* Hashes the body of each message of *v. */
 void dedup_hash(const struct dedup *d, const struct slice *v,
 		struct hash128 *hashes);
-/* Cuts *v to its leading messages that are all in the set, or all not. Returns
- * whether they are. */
+/* Returns whether the first message of *v is in the set, and shortens *v to the
+ * leading messages with the same result. */
 bool dedup_cut(const struct dedup *d, struct slice *v,
 	       const struct hash128 *hashes);
 /* Adds n hashes. When out of memory, the set evicts instead of growing. */

@@ -1,25 +1,28 @@
 /* Evicts messages that are over a week old before any others, oldest first.
  * Otherwise many small runs of the past would crowd out the current one.
  *
- * The age is the one that a wrong clock cannot raise. It grows slowly, so a
- * full store searches for stale runs only now and then. */
+ * Ages come from ages_existed, so a wrong wall clock cannot raise them.
+ * Messages become stale slowly, so a full store searches for them only every
+ * SEARCH_MS. */
 #include "core/gossip/store/retention.h"
 #include "core/gossip/loss_reports/loss_reports.h"
 
 #define STALE_MS (INT64_C(7) * 24 * 3600 * 1000)
 #define SEARCH_MS 60000
-/* A message that was queued for weeks is old when it arrives. Consumers and
- * neighbors have this long to get it, or a week while the store spares it. */
+/* A message that was queued for weeks is already old when it arrives. It is not
+ * evicted for its age during this time, so that consumers and neighbors can get
+ * it; in the newer half of the store, not for a week. */
 #define GRACE_MS 600000
 #define NOT_STALE INT64_MAX
 
 struct stale_run {
-	int64_t ms; /* the result of stale_date */
+	int64_t ms; /* when the run's oldest stored entry was published */
 	struct identity id;
 };
 
-/* Returns when the run's oldest entry existed, or NOT_STALE. r may be NULL. */
-static int64_t stale_date(const struct step *s, const struct origin *r)
+/* Returns when the run's oldest stored entry was published, or NOT_STALE if it
+ * may not be evicted for its age. r may be NULL. */
+static int64_t stale_entry_time(const struct step *s, const struct origin *r)
 {
 	const struct stored *e = r != NULL ? r->held_oldest : NULL;
 	struct slice last;
@@ -50,15 +53,16 @@ static void sift_down(struct buf *heap, size_t at)
 	v[at] = moved;
 }
 
-/* Rebuilds the heap. Without memory, it lacks runs until the next search. */
-static void search(struct step *s)
+/* Rebuilds the heap of stale runs. When out of memory, some runs are left out
+ * until the next rebuild. */
+static void rebuild_stale_heap(struct step *s)
 {
 	struct gossip *g = s->g;
 
 	g->stale_search_ms = s->now + SEARCH_MS;
 	buf_free(&g->stale);
 	for (struct origin *r = g->origins.oldest; r != NULL; r = r->next) {
-		struct stale_run run = { stale_date(s, r), r->id };
+		struct stale_run run = { stale_entry_time(s, r), r->id };
 
 		if (run.ms != NOT_STALE)
 			buf_add(&g->stale, &run, sizeof run);
@@ -72,11 +76,11 @@ void evict_by_age(struct step *s, const struct slice *v)
 	struct gossip *g = s->g;
 
 	if (s->now >= g->stale_search_ms && store_must_evict(&g->store, v))
-		search(s);
+		rebuild_stale_heap(s);
 	while (g->stale.len > 0 && store_must_evict(&g->store, v)) {
 		struct stale_run *top = (void *)g->stale.data;
 		struct origin *r = origins_find(&g->origins, &top->id);
-		int64_t ms = stale_date(s, r);
+		int64_t ms = stale_entry_time(s, r);
 
 		if (top->ms == NOT_STALE) {
 			buf_free(&g->stale);

@@ -10,11 +10,15 @@
 #include "core/gossip/loss_reports/loss_reports.h"
 #include "core/gossip/repair/repair.h"
 
-#define MANY_RUNS 32 /* fewer are announced without comparing sums */
+/* With fewer runs than this, the store is announced without comparing checksums
+ * first. */
+#define MANY_RUNS 32
 
 void run_records_drop_messages(struct step *s, struct origin *r)
 {
-	dedup_clear(&s->g->dedup); /* a forgotten message may be needed again */
+	/* Clear the duplicate filter, or it would reject the dropped messages
+	 * if they are needed again. */
+	dedup_clear(&s->g->dedup);
 	gap_audit_forget(s, r);
 	resend_queue_forget(s, r);
 	have_forget_run(s, r);
@@ -22,7 +26,7 @@ void run_records_drop_messages(struct step *s, struct origin *r)
 }
 
 /* Drops the record of a run, after reporting its missing messages as lost. */
-static void retire(struct step *s, struct origin *r)
+static void drop_run_record(struct step *s, struct origin *r)
 {
 	struct origins *o = &s->g->origins;
 	uint64_t newest = ranges_newest(&r->covered);
@@ -41,9 +45,8 @@ static void retire(struct step *s, struct origin *r)
 	origins_retire(o, r);
 }
 
-/* Makes a run that began after the checkpoint owed from its first message.
- * Covering seq 0, which no message has, turns any messages that are missing
- * before the first arrival into a hole. */
+/* Marks seq 0, which no message has, as received. Any messages that are missing
+ * before the first arrival then form a hole, and are fetched or reported. */
 void run_records_follow(struct step *s, struct origin *r)
 {
 	if (s->g->taken_since != 0 && r->id.incarnation > s->g->taken_since &&
@@ -60,7 +63,7 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 		return r;
 	r = origins_surplus(&g->origins);
 	if (r != NULL)
-		retire(s, r);
+		drop_run_record(s, r);
 	r = origins_add(&g->origins, id);
 	if (r == NULL)
 		return NULL;
@@ -70,14 +73,16 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 	r->active_ms = s->now;
 	if (r->retired > 0)
 		store_revise(&g->store, r);
-	if (origin_before(r) != NULL) /* ordered consumers have to finish it */
+	/* Have cursors revisit the previous run at this address, which ordered
+	 * consumers must finish first. */
+	if (origin_before(r) != NULL)
 		store_revise(&g->store, origin_before(r));
 	run_records_follow(s, r);
 	tree_plant(s, r);
 	return r;
 }
 
-static bool take_range(struct step *s, const struct range *v)
+static bool apply_checkpoint_range(struct step *s, const struct range *v)
 {
 	struct origins *o = &s->g->origins;
 	struct origin *r = origins_find(o, &v->run);
@@ -104,7 +109,7 @@ bool run_records_resume(struct step *s, const struct node_options *o)
 	s->g->evicted_runs.taken_ms = o->taken_ms;
 	s->g->resumes = o->taken_count > 0;
 	for (size_t i = 0; i < o->taken_count; i++)
-		if (!take_range(s, &o->taken[i]))
+		if (!apply_checkpoint_range(s, &o->taken[i]))
 			return false;
 	return true;
 }

@@ -3,18 +3,22 @@
 #include <stddef.h>
 #include <sys/param.h>
 
-#define SMALL UINT64_C(1024) /* a window of such messages is harmless */
-#define MEMORY 64            /* messages that an estimate stands for, at most */
+/* Messages up to this size are not tracked, because even a full request window
+ * of them is small. */
+#define SMALL UINT64_C(1024)
+#define MEMORY 64 /* the most past messages that the moving average weighs */
 #define FACTOR_MAX (UINT64_C(1) << 30)
 
-/* Both factors are capped, so that sums cannot overflow. */
-static int64_t bytes_of(struct size_stretch v)
+/* Returns the range's total bytes. Count and size are capped, so that sums of
+ * the results cannot overflow. */
+static int64_t total_bytes(struct size_stretch v)
 {
 	return (int64_t)(MIN(v.last - v.first + 1, FACTOR_MAX) *
 			 MIN(v.size, FACTOR_MAX));
 }
 
-static struct size_stretch merged(struct size_stretch a, struct size_stretch b)
+static struct size_stretch merge_stretches(struct size_stretch a,
+					   struct size_stretch b)
 {
 	return (struct size_stretch){ MIN(a.first, b.first),
 				      MAX(a.last, b.last),
@@ -22,13 +26,16 @@ static struct size_stretch merged(struct size_stretch a, struct size_stretch b)
 }
 
 /* Returns how many bytes a merge would add to the estimate. */
-static int64_t excess(struct size_stretch a, struct size_stretch b)
+static int64_t merge_overhead_bytes(struct size_stretch a,
+				    struct size_stretch b)
 {
-	return bytes_of(merged(a, b)) - bytes_of(a) - bytes_of(b);
+	return total_bytes(merge_stretches(a, b)) - total_bytes(a) -
+	       total_bytes(b);
 }
 
-/* Makes room by merging the pair with the least excess. */
-static void add_to_full(struct size_map *map, struct size_stretch add)
+/* Adds a range to a full map, by merging the two ranges that inflate the
+ * estimate least. */
+static void add_to_full_map(struct size_map *map, struct size_stretch add)
 {
 	struct size_stretch *a = map->v, *b = &add;
 
@@ -37,13 +44,14 @@ static void add_to_full(struct size_map *map, struct size_stretch add)
 			struct size_stretch *other =
 				j < STRETCHES_MAX ? &map->v[j] : &add;
 
-			if (excess(map->v[i], *other) < excess(*a, *b)) {
+			if (merge_overhead_bytes(map->v[i], *other) <
+			    merge_overhead_bytes(*a, *b)) {
 				a = &map->v[i];
 				b = other;
 			}
 		}
 	}
-	*a = merged(*a, *b);
+	*a = merge_stretches(*a, *b);
 	if (b != &add)
 		*b = add;
 }
@@ -59,16 +67,16 @@ void size_map_add(struct size_map *map, struct size_stretch add, uint64_t from)
 
 		if (v->size == 0 || v->last < from) {
 			unused = v;
-		} else if (excess(*v, add) <=
-			   MIN(bytes_of(*v), bytes_of(add))) {
-			*v = merged(*v, add);
+		} else if (merge_overhead_bytes(*v, add) <=
+			   MIN(total_bytes(*v), total_bytes(add))) {
+			*v = merge_stretches(*v, add);
 			return;
 		}
 	}
 	if (unused != NULL)
 		*unused = add;
 	else
-		add_to_full(map, add);
+		add_to_full_map(map, add);
 }
 
 void size_estimate_add(struct size_estimate *e, uint64_t size, uint64_t count)

@@ -6,7 +6,8 @@
 
 #define STRETCHES_MAX 8
 
-/* Messages that count as `size` bytes each. All 0: none. */
+/* A range of seqs whose messages are assumed to have `size` bytes each. An
+ * unused entry is all zero. */
 struct size_stretch {
 	uint64_t first, last, size;
 };
@@ -16,17 +17,19 @@ struct size_map {
 	struct size_stretch v[STRETCHES_MAX];
 };
 
-/* Rises at once, and falls as the mean of the messages since then. */
+/* An estimate of a run's message size. It rises at once for larger messages,
+ * and falls as a moving average. */
 struct size_estimate {
-	uint32_t each; /* 0: no message has arrived */
+	uint32_t each; /* bytes per message; 0 before the first message */
 	uint32_t count;
 };
 
-/* Adds the stretch if its size exceeds 1 KiB. It may replace one that ends
- * before the seq `from`. Merging may overestimate sizes, but never lowers one.
- */
+/* Adds a range to the map if its messages exceed 1 KiB. It may replace a range
+ * that ends before the seq `from`. Merging ranges may overestimate sizes, but
+ * never lowers one. */
 void size_map_add(struct size_map *map, struct size_stretch add, uint64_t from);
-/* So many messages of that mean size have arrived; at least one. */
+/* Updates the estimate with `count` messages (at least 1) of the mean size
+ * `size`. */
 void size_estimate_add(struct size_estimate *e, uint64_t size, uint64_t count);
 
 #endif
