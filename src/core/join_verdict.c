@@ -15,7 +15,8 @@ enum join_verdict join_judge(enum err e, const struct msg_peer_list *list,
 		return JOIN_LOOPBACK;
 	if (list->reachable)
 		return JOIN_LISTED;
-	/* A relayed peer is reached once its tunnel is up. */
+	/* This is no failure for a relayed peer: the seed can reach it once its
+	 * tunnel is open. */
 	return will_relay || addr_is_relayed(own) ? JOIN_PENDING
 						  : JOIN_UNREACHABLE;
 }

@@ -4,28 +4,34 @@
 
 #include "wire/message.h"
 
-/* The result of registering. A later value tells the user more. */
+/* The result of registering with one seed. Higher values are more informative,
+ * and take precedence when the seeds differ. */
 enum join_verdict {
 	JOIN_PENDING,
 	JOIN_NO_ANSWER,
-	JOIN_HUNG_UP, /* as a seed with a key does to a peer without one */
+	/* The seed closed the connection, as it does if the peer has no network
+	 * key. */
+	JOIN_HUNG_UP,
 	JOIN_OTHER_KEY,
 	JOIN_OTHER_NETWORK,
 	JOIN_UNREACHABLE, /* the seed cannot call the peer back */
 	JOIN_LISTED,
-	JOIN_LOOPBACK /* listed or not, other machines cannot reach the peer */
+	/* The peer listens on loopback, so other machines cannot reach it. */
+	JOIN_LOOPBACK
 };
 
-/* Judges one Register of a peer at `own`. The list is read only after ERR_OK.
- * will_relay: a peer that is not reached gets a relayed address by itself. */
+/* Classifies a seed's answer to the Register of a peer at `own`. `list` is read
+ * only if e is ERR_OK. will_relay means that the peer switches to a relayed
+ * address if the seeds cannot reach it. */
 enum join_verdict join_judge(enum err e, const struct msg_peer_list *list,
 			     const struct addr *own, bool will_relay);
-/* Returns the index of the seed whose verdict stands for all n, or n while a
- * seed that is still to answer may list the peer. */
+/* Returns the index of the most informative of the n seeds' verdicts. Returns n
+ * if it is too early to say, because a pending seed may still list the peer. */
 size_t join_decisive_seed(const enum join_verdict *v, size_t n);
-/* Returns whether to tell the user a verdict: a failure unless the peer has
- * neighbors, a success after a failure, and each only once. `told` has a bit
- * for each verdict that was told. */
+/* Returns whether to report the verdict to the user. Each is reported once;
+ * `told` has a bit for those that were. Success is reported only after a
+ * failure, and a failure other than JOIN_LOOPBACK only if the peer has no
+ * neighbors (`alone`). */
 bool join_is_news(enum join_verdict v, unsigned told, bool alone);
 
 #endif

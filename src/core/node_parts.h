@@ -11,8 +11,10 @@ struct node {
 	struct neighbors n;
 	struct membership m;
 	struct gossip g;
-	struct value_exchange *x;  /* or NULL */
-	struct expected *expected; /* if there is x */
+	struct value_exchange *x; /* NULL if the node holds no values */
+	/* The machines whose values the node waits for; NULL if it holds no
+	 * values. */
+	struct expected *expected;
 };
 
 #endif

@@ -4,9 +4,14 @@
 #include "core/node_parts.h"
 
 #define READ_BYTES 65536
-#define INVENTORY_MS 3000 /* a neighbor with an empty store sends none */
-#define HISTORY_ROUNDS 5  /* of requests; longer than a dead link stays up */
-#define REQUEST_WAIT_MAX_MS 60000 /* beyond it, the clocks must differ */
+/* How long to wait for a new neighbor to announce its store. With an empty
+ * store it announces nothing. */
+#define INVENTORY_MS 3000
+/* The rounds of unanswered requests after which history is no longer awaited.
+ * They take longer than a dead link needs to time out. */
+#define HISTORY_ROUNDS 5
+/* A request that seems older than this is assumed to use another clock. */
+#define REQUEST_WAIT_MAX_MS 60000
 
 int64_t stream_start_ms(int64_t now_ms, int64_t age_ms, int64_t measured_ms)
 {
@@ -57,10 +62,11 @@ struct outlook node_outlook(const struct node *n)
 	return o;
 }
 
-/* --- messages that cannot be read --- */
+/* --- reporting gaps and skipped messages --- */
 
-static void put_gaps(const struct gossip *g, const struct cursor *c,
-		     const struct origin *r, int64_t since_ms, struct span gone)
+static void emit_gaps(const struct gossip *g, const struct cursor *c,
+		      const struct origin *r, int64_t since_ms,
+		      struct span gone)
 {
 	for (struct span v = gone; v.first <= gone.last; v.first = v.last + 1) {
 		struct sub_event e = { .kind = SUB_GAP };
@@ -76,8 +82,8 @@ static void put_gaps(const struct gossip *g, const struct cursor *c,
 	}
 }
 
-static void put_skipped(const struct cursor *c, const struct origin *r,
-			uint64_t last)
+static void emit_skipped_range(const struct cursor *c, const struct origin *r,
+			       uint64_t last)
 {
 	if (last > 0)
 		c->put(c->ctx,
@@ -85,10 +91,11 @@ static void put_skipped(const struct cursor *c, const struct origin *r,
 					    .range = { r->id, 1, last } });
 }
 
-/* Emits SUB_EXPECTED for a run that has a successor at its address. Each of its
- * messages must follow as a message, as skipped, or in a gap. */
-static void put_expected(const struct cursor *c, const struct origin *r,
-			 uint64_t skipped)
+/* If the run's publisher has restarted since, emits SUB_EXPECTED, so that an
+ * ordered consumer finishes this run first. Each expected message must follow
+ * as a message, as skipped, or in a gap. */
+static void emit_expected_range(const struct cursor *c, const struct origin *r,
+				uint64_t skipped)
 {
 	uint64_t head = timeline_head(&r->timeline).seq;
 
@@ -98,11 +105,12 @@ static void put_expected(const struct cursor *c, const struct origin *r,
 					    .range = { r->id, 1, head } });
 }
 
-/* Returns whether the run is only evicted history that this consumer need not
- * hear of. A network may remember thousands of those. The store revises such a
- * run if it gets a message again. */
-static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
-			  const struct origin *r)
+/* Returns whether the run has only evicted messages from before the consumer's
+ * start, and so needs no events. A network may remember thousands of such runs.
+ * One that gets a message again is examined anew. */
+static bool is_only_evicted_history(const struct gossip *g,
+				    const struct cursor *c,
+				    const struct origin *r)
 {
 	uint64_t head = timeline_head(&r->timeline).seq;
 	struct span v;
@@ -118,23 +126,24 @@ static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
 
 /* Reports all messages of the run that the store will not provide. The
  * consumer's ledger removes those that it already has. */
-static void survey_run(const struct gossip *g, const struct cursor *c,
-		       const struct origin *r)
+static void report_run_gaps(const struct gossip *g, const struct cursor *c,
+			    const struct origin *r)
 {
 	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
 	uint64_t skipped = c->skips ? guarantee_start(g, r, since_ms) : 0;
-	bool irrelevant = is_irrelevant(g, c, r);
+	bool irrelevant = is_only_evicted_history(g, c, r);
 	struct span missing;
 
 	if (!irrelevant ||
 	    ranges_gap(&r->covered, 1, timeline_head(&r->timeline).seq,
 		       &missing))
-		put_expected(c, r, skipped);
+		emit_expected_range(c, r, skipped);
 	if (irrelevant)
 		return;
-	/* The ledger may have forgotten the run too. As CLAIM_HISTORY, this gap
-	 * counts only if the ledger has the run's beginning; SUB_CURRENT covers
-	 * the other case. */
+	/* Report the messages of a dropped record of this run, because the
+	 * consumer's ledger may have forgotten them too. With CLAIM_HISTORY,
+	 * the gap counts only if the ledger has the run's beginning;
+	 * SUB_CURRENT covers the other case. */
 	if (r->retired > skipped)
 		c->put(c->ctx,
 		       &(struct sub_event){
@@ -142,17 +151,17 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 			       .claim = CLAIM_HISTORY,
 			       .evicted = true,
 			       .range = { r->id, skipped + 1, r->retired } });
-	put_skipped(c, r, skipped);
+	emit_skipped_range(c, r, skipped);
 	for (size_t i = 0; i < r->covered.n; i++) {
 		struct span v, seen = r->covered.v[i];
 
 		for (uint64_t seq = larger(seen.first, skipped + 1);
 		     ranges_gap(&r->held, seq, seen.last, &v); seq = v.last + 1)
-			put_gaps(g, c, r, since_ms, v);
+			emit_gaps(g, c, r, since_ms, v);
 	}
 }
 
-static void fall_behind(struct cursor *c)
+static void mark_cursor_behind(struct cursor *c)
 {
 	c->put(c->ctx, &(struct sub_event){ .kind = SUB_BEHIND });
 	if (c->current)
@@ -160,29 +169,32 @@ static void fall_behind(struct cursor *c)
 	c->current = false;
 }
 
-/* Surveys the runs that were revised since the last time. */
-static void survey(const struct gossip *g, struct cursor *c)
+/* Reports the gaps of all runs that have changed since c->revision. */
+static void report_new_gaps(const struct gossip *g, struct cursor *c)
 {
 	const struct origin *first = g->store.revised, *r = first;
 
 	if (g->retired_loss > larger(c->revision, c->followed) ||
 	    g->evicted_runs.revision > c->revision) {
-		fall_behind(c); /* a loss that no record describes */
+		/* Messages were lost in runs that have no record, so no gap can
+		 * name them. */
+		mark_cursor_behind(c);
 		c->behind_ms = INT64_MIN;
 	}
 	while (r != NULL && r->revised_prev->revision > c->revision) {
 		r = r->revised_prev;
-		survey_run(g, c, r);
+		report_run_gaps(g, c, r);
 		if (r == first)
 			break;
 	}
 	c->revision = g->store.revision;
 }
 
-/* --- reading --- */
+/* --- reading stored messages --- */
 
-/* Returns the place before the first stored message that is not history. The
- * survey has reported all earlier ones as skipped, so they need not be read. */
+/* Returns the place just before the first stored message that was published
+ * after the consumer's start. Earlier ones were reported as skipped, and need
+ * not be read. */
 static uint64_t end_of_history(const struct gossip *g, const struct cursor *c)
 {
 	const struct stored *e = c->fresh ? NULL : g->store.first;
@@ -202,15 +214,18 @@ static bool has_message_after(const struct gossip *g, int64_t ms)
 	return false;
 }
 
-static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
+static void start_cursor(const struct gossip *g, int64_t now_ms,
+			 struct cursor *c)
 {
 	if (c->fresh_if_idle) {
 		c->fresh = !has_message_after(g, c->since_ms);
-		if (!c->fresh) /* then that millisecond is over */
+		/* A newer message exists, so the millisecond since_ms is over
+		 * and can count as history. */
+		if (!c->fresh)
 			c->since_ms++;
 	}
 	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
-		survey_run(g, c, r);
+		report_run_gaps(g, c, r);
 	c->begun = true;
 	c->revision = g->store.revision;
 	c->began = g->store.arrived;
@@ -222,7 +237,7 @@ static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 
 /* Skips the messages up to c->position. A batch that was read in part is read
  * again, and the ledger drops that part. */
-static void skip_to(const struct store *s, struct cursor *c)
+static void skip_to_saved_position(const struct store *s, struct cursor *c)
 {
 	for (const struct stored *e = s->first; e != NULL; e = e->next) {
 		uint64_t unread = e->row > c->position
@@ -250,7 +265,7 @@ bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
 	c->fresh = true;
 	c->since_ms = now_ms;
 	c->skips &= !resumes;
-	begin(&n->g, now_ms, c);
+	start_cursor(&n->g, now_ms, c);
 	if (!resumes) {
 		c->position = c->skips || s->first == NULL
 				      ? s->unsaved.rows
@@ -259,20 +274,22 @@ bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
 		return false;
 	}
 	c->position = *position;
-	skip_to(s, c);
+	skip_to_saved_position(s, c);
 	if (s->unsaved.lost > *position)
 		return false;
-	/* Expired messages may be fetched again, to later positions. */
+	/* Skip expired messages explicitly: if they are fetched again, they get
+	 * later positions and would be delivered twice. */
 	for (const struct origin *r = n->g.origins.oldest; r != NULL;
 	     r = r->next)
-		put_skipped(c, r, r->expired);
+		emit_skipped_range(c, r, r->expired);
 	return true;
 }
 
 /* Returns the entry after the last message read. If that message was evicted,
  * the reader is among the oldest ones, so the search from the start is
  * short. */
-static const struct stored *next_entry(struct gossip *g, const struct cursor *c)
+static const struct stored *next_unread_entry(struct gossip *g,
+					      const struct cursor *c)
 {
 	const struct origin *r = origins_find(&g->origins, &c->run);
 	const struct stored *e = r != NULL ? store_find(r, c->seq) : NULL;
@@ -284,20 +301,23 @@ static const struct stored *next_entry(struct gossip *g, const struct cursor *c)
 	return e;
 }
 
-/* Moves over messages that have left the store, if there are any. */
-static void jump(const struct gossip *g, struct cursor *c, uint64_t place)
+/* Advances the cursor to `place`, and reports the evicted messages that it
+ * passes over. */
+static void skip_evicted_messages(const struct gossip *g, struct cursor *c,
+				  uint64_t place)
 {
 	if (place <= c->place)
 		return;
 	if (place > c->began && (c->current || c->revision < g->store.revision))
-		fall_behind(c);
-	survey(g, c);
+		mark_cursor_behind(c);
+	report_new_gaps(g, c);
 	c->place = place;
 }
 
-/* Passes on the messages, in parts of one age if they may expire. */
-static void put_entry(struct gossip *g, int64_t now_ms, struct cursor *c,
-		      const struct slice *all, int64_t came_ms)
+/* Passes the messages to the consumer. If they may have a TTL, they are split
+ * into events whose messages have the same age. */
+static void emit_messages(struct gossip *g, int64_t now_ms, struct cursor *c,
+			  const struct slice *all, int64_t came_ms)
 {
 	c->run = all->batch->run;
 	c->seq = all->last;
@@ -319,7 +339,7 @@ static bool read_entries(struct gossip *g, int64_t now_ms, struct cursor *c)
 {
 	size_t count = 0, bytes = 0;
 
-	for (const struct stored *e = next_entry(g, c); e != NULL;
+	for (const struct stored *e = next_unread_entry(g, c); e != NULL;
 	     e = e->next) {
 		if (e->run->pinned && c->unshown != 0 &&
 		    e->v.last >= c->unshown)
@@ -329,25 +349,26 @@ static bool read_entries(struct gossip *g, int64_t now_ms, struct cursor *c)
 			return false;
 		if (count++ == STREAM_SLICES || bytes >= READ_BYTES)
 			return true;
-		jump(g, c, e->place - slice_count(&e->v));
+		skip_evicted_messages(g, c, e->place - slice_count(&e->v));
 		c->place = e->place;
 		c->position = e->row;
 		c->offset = larger(c->offset, e->offset);
-		put_entry(g, now_ms, c, &e->v, e->came.at_ms);
+		emit_messages(g, now_ms, c, &e->v, e->came.at_ms);
 		bytes += slice_bytes(&e->v);
 	}
-	jump(g, c, g->store.arrived);
+	skip_evicted_messages(g, c, g->store.arrived);
 	return false;
 }
 
-static void put_current(const struct gossip *g, struct cursor *c)
+static void emit_caught_up(const struct gossip *g, struct cursor *c)
 {
 	const struct store *store = &g->store;
 	int64_t gone_ms = c->old_client ? store->gone_ms : store->unnamed_ms;
 	struct sub_event e = { .kind = SUB_CURRENT };
 
-	/* An overtaken reader loses messages by arrival, however old they are.
-	 */
+	/* A consumer that fell behind loses messages in order of arrival, so
+	 * the arrival time of dropped runs counts too, however old their
+	 * messages are. */
 	if (c->behind_ms != INT64_MIN && g->retired_ms > gone_ms)
 		gone_ms = g->retired_ms;
 	e.period.to_ms = gone_ms >= c->behind_ms ? gone_ms : INT64_MIN;
@@ -360,9 +381,10 @@ bool node_is_at_end(const struct node *n, const struct cursor *c)
 	return c->place == n->g.store.arrived;
 }
 
-/* Returns whether messages from an inventory, or from before the node's start,
- * are wanted. Those that neighbors keep withholding only set *withheld. */
-static bool wants_history(struct gossip *g, bool *withheld)
+/* Returns whether the node is still fetching old messages that neighbors have
+ * announced. Those that were requested in vain for HISTORY_ROUNDS do not count,
+ * and set *withheld. */
+static bool is_fetching_history(struct gossip *g, bool *withheld)
 {
 	for (uint32_t i = 0; i < g->wants.n; i++) {
 		const struct want *t = g->wants.heap[i];
@@ -378,12 +400,14 @@ static bool wants_history(struct gossip *g, bool *withheld)
 	return g->backlogged != 0 && !*withheld;
 }
 
-/* Updates c->awaits. Unlike `current`, it does not depend on live messages. */
-static void watch_history(struct node *n, int64_t now_ms, struct cursor *c)
+/* Updates the cursor's flags that say whether history is still to come. Unlike
+ * c->current, they do not depend on newly published messages. */
+static void update_history_flags(struct node *n, int64_t now_ms,
+				 struct cursor *c)
 {
 	int64_t lately_ms = now_ms - n->n.config->gossip.lost_after_ms;
 	bool heard = false, offered = false;
-	bool pending = wants_history(&n->g, &offered);
+	bool pending = is_fetching_history(&n->g, &offered);
 
 	offered |= pending;
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
@@ -415,12 +439,12 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 	bool more;
 
 	if (!c->begun)
-		begin(g, now_ms, c);
+		start_cursor(g, now_ms, c);
 	if (c->revision < g->store.urgent)
-		survey(g, c);
+		report_new_gaps(g, c);
 	more = !node_is_at_end(n, c) && read_entries(g, now_ms, c);
 	if (!c->fetched)
-		watch_history(n, now_ms, c);
+		update_history_flags(n, now_ms, c);
 	c->fetching = c->awaits ||
 		      (more && c->place < larger(c->began, c->history_end));
 	if (more)
@@ -429,15 +453,15 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 		c->position = g->store.unsaved.lost;
 	if (!c->current && node_is_at_end(n, c) &&
 	    (c->alone || node_outlook(n).current))
-		put_current(g, c);
+		emit_caught_up(g, c);
 	return false;
 }
 
-/* Passes on messages that the step has delivered. They may be history of a run
- * that was left out as irrelevant, so its expected and skipped ranges are sent
- * first; the next survey would be too late. */
-static void follow_entry(struct gossip *g, struct cursor *c,
-			 const struct slice *v, int64_t now_ms)
+/* Passes on messages that the last step delivered. The consumer may not have
+ * heard of their run yet, so any SUB_EXPECTED and SUB_SKIPPED go first; the
+ * next node_read would send those too late. */
+static void emit_delivered_messages(struct gossip *g, struct cursor *c,
+				    const struct slice *v, int64_t now_ms)
 {
 	const struct origin *r = NULL;
 
@@ -445,11 +469,11 @@ static void follow_entry(struct gossip *g, struct cursor *c,
 		r = origins_find(&g->origins, &v->batch->run);
 	if (r != NULL && origin_before(r) != NULL &&
 	    origin_before(r)->revision > c->revision)
-		put_expected(c, origin_before(r), 0);
+		emit_expected_range(c, origin_before(r), 0);
 	if (r != NULL && c->skips &&
 	    v->first <= guarantee_start(g, r, c->since_ms))
-		put_skipped(c, r, guarantee_start(g, r, c->since_ms));
-	put_entry(g, now_ms, c, v, now_ms);
+		emit_skipped_range(c, r, guarantee_start(g, r, c->since_ms));
+	emit_messages(g, now_ms, c, v, now_ms);
 }
 
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
@@ -457,7 +481,7 @@ void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 {
 	for (const struct effect *e = step->v; e < step->v + step->n; e++)
 		if (e->kind == EF_DELIVER)
-			follow_entry(&n->g, c, &e->deliver, now_ms);
+			emit_delivered_messages(&n->g, c, &e->deliver, now_ms);
 		else if (e->kind == EF_LOST)
 			c->put(c->ctx, &(struct sub_event){ .kind = SUB_GAP,
 							    .claim = CLAIM_OWED,
@@ -492,7 +516,7 @@ void node_keep_from(struct node *n, uint64_t place)
 
 /* Cuts *r at the edge of a span that overlaps it. Returns whether the remaining
  * range lies inside the span. */
-static bool cut_at(struct range *r, struct span v)
+static bool cut_range_at_span_edge(struct range *r, struct span v)
 {
 	if (v.first > r->first)
 		r->last = v.first - 1;
@@ -508,21 +532,26 @@ enum fate node_fate(struct node *n, struct range *r)
 	struct span v;
 
 	if (o != NULL && ranges_overlap(&o->held, r->first, r->last, &v) &&
-	    cut_at(r, v))
+	    cut_range_at_span_edge(r, v))
 		return FATE_HELD;
 	t = wants_overlapping(&n->g.wants, &r->run, r->first, r->last);
-	if (t != NULL && cut_at(r, (struct span){ t->first, t->last }))
+	if (t != NULL &&
+	    cut_range_at_span_edge(r, (struct span){ t->first, t->last }))
 		return FATE_WANTED;
 	if (o == NULL) {
 		v = (struct span){ 1, origins_retired(&n->g.origins, &r->run) };
-		return r->first <= v.last && cut_at(r, v) ? FATE_GONE
-							  : FATE_UNKNOWN;
+		return r->first <= v.last && cut_range_at_span_edge(r, v)
+			       ? FATE_GONE
+			       : FATE_UNKNOWN;
 	}
-	if (ranges_overlap(&o->covered, r->first, r->last, &v) && cut_at(r, v))
+	if (ranges_overlap(&o->covered, r->first, r->last, &v) &&
+	    cut_range_at_span_edge(r, v))
 		return o->held.n > 0 && o->held.v[0].first < r->first &&
 				       ranges_has(&o->absent, r->first)
 			       ? FATE_LOST
 			       : FATE_GONE;
 	v = (struct span){ 1, timeline_head(&o->timeline).seq };
-	return r->first <= v.last && cut_at(r, v) ? FATE_WANTED : FATE_UNKNOWN;
+	return r->first <= v.last && cut_range_at_span_edge(r, v)
+		       ? FATE_WANTED
+		       : FATE_UNKNOWN;
 }

@@ -1,113 +1,154 @@
-/* The store of a node as a stream: its messages in the order in which they
- * arrived, and the messages that a consumer cannot get. Each subscription is
- * one cursor in it. Pure, one caller at a time, like the node. */
+/* Reads a node's store as a stream: its messages in order of arrival, and gaps
+ * for the messages that a consumer cannot get.
+ *
+ * Each subscription has a cursor. node_read passes on stored messages until the
+ * cursor is at the end, and sends SUB_CURRENT once the node has caught up too.
+ * From the end, node_follow can pass on new messages straight from each step's
+ * effects. If the store evicts unread messages, the cursor gets SUB_BEHIND and
+ * gaps. Events may repeat; consumer/ledger.h removes the repetitions.
+ *
+ * History means the messages from before the consumer's start. Pure; one caller
+ * at a time, like the node. */
 #ifndef CORE_STREAM_H
 #define CORE_STREAM_H
 
 #include "core/sub_event.h"
 
-#define STREAM_SLICES 64 /* read at a time */
+#define STREAM_SLICES 64 /* the most slices that one node_read passes on */
 #define STREAM_NO_READER UINT64_MAX
 
 struct node;
 
-/* Zero-initialize it, set the first group of fields, and give the node an
- * EV_SUBSCRIBE. A place is the number of messages that had arrived at some
- * moment. */
+/* A consumer's read position in the stream. Zero-initialize it, set the fields
+ * up to fresh_if_idle, and give the node an EV_SUBSCRIBE. A "place" is a count
+ * of the messages that have arrived in the store. */
 struct cursor {
-	/* Receives the events, with borrowed batches. */
+	/* Called for each event. The event's batch is only borrowed for the
+	 * call. */
 	void (*put)(void *ctx, const struct sub_event *e);
 	void *ctx;
-	int64_t since_ms; /* the start of the consumer */
-	/* A resumed consumer started this long before since_ms. Messages from
-	 * that period are still owed if they never arrived here. */
+	int64_t since_ms; /* when the consumer started */
+	/* A resumed consumer first started this long before since_ms. Messages
+	 * from that period count as lost if they never reached this node. */
 	int64_t earlier_ms;
-	bool fresh;       /* it starts now: all known messages are history */
-	bool skips;       /* the history is not wanted */
-	bool old_client;  /* it expects SUB_CURRENT to cover all evicted runs */
-	uint64_t unshown; /* own messages from this seq on wait; 0: none do */
-	bool alone;       /* SUB_CURRENT need not wait for neighbors */
-	bool committed;   /* messages wait until the journal has them */
-	/* The first read takes messages up to and including since_ms for
-	 * history. If none is newer it sets `fresh`, which saves a search. */
+	/* The consumer starts now, so all known messages count as history. */
+	bool fresh;
+	bool skips; /* skip the messages from before the consumer's start */
+	/* The client is of an older release, which expects SUB_CURRENT to
+	 * account for all evicted runs. */
+	bool old_client;
+	/* Reading stops before this node's own messages from this seq on; 0 for
+	 * no limit. */
+	uint64_t unshown;
+	bool alone;     /* send SUB_CURRENT without waiting for neighbors */
+	bool committed; /* pass on messages only once the journal has them */
+	/* If set, messages up to and including since_ms count as history. If
+	 * none is newer, the first read sets `fresh`, which saves a search of
+	 * the store. */
 	bool fresh_if_idle;
 
 	bool begun, current;
-	bool fetching; /* history is known that has not been read */
-	bool awaits;   /* some of it is on its way to the node */
-	bool offered;  /* a neighbor has more; without `awaits`: withheld */
-	bool cut_off;  /* all links were lost then, and no inventory followed */
-	bool fetched;  /* all history has reached the node, up to history_end */
+	bool fetching; /* the consumer has not yet read all known history */
+	bool awaits; /* the node is still waiting for history from neighbors */
+	/* A neighbor offers more history. If `awaits` is false, it keeps
+	 * failing to send it. */
+	bool offered;
+	/* All links were lost while history was on offer, and no neighbor has
+	 * announced its store since. */
+	bool cut_off;
+	/* All history has reached the node; it ends at the place
+	 * history_end. */
+	bool fetched;
 	uint64_t history_end;
-	uint64_t place;      /* read up to here */
-	int64_t position;    /* the same, as in core/persist.h */
-	uint64_t began;      /* the end of the stream at the first read */
-	uint64_t offset;     /* the later of place and began, in bytes */
-	uint64_t revision;   /* of the store, at the last look for gaps */
-	uint64_t followed;   /* the same at the last node_follow */
-	struct identity run; /* the last message read, */
+	uint64_t place; /* how many arrived messages were read or passed over */
+	/* The read position in the journal (core/persist.h). */
+	int64_t position;
+	uint64_t began; /* store.arrived at the time of the first read */
+	/* store.arrived_bytes at `place` or at `began`, whichever is later. */
+	uint64_t offset;
+	uint64_t revision;   /* store.revision at the last search for gaps */
+	uint64_t followed;   /* store.revision at the last node_follow */
+	struct identity run; /* with `seq`, identifies the last message read */
 	uint64_t seq;
-	int64_t came_ms;   /* and when it had arrived */
-	int64_t behind_ms; /* the same when the store overtook it */
+	int64_t came_ms; /* when the last message read arrived at this node */
+	/* came_ms at the moment when the store evicted unread messages, or
+	 * INT64_MIN. */
+	int64_t behind_ms;
 };
 
+/* A snapshot of the node's progress, for waiting consumers and publishers. */
 struct outlook {
 	struct identity self;
-	uint64_t end, end_bytes; /* of the stream */
-	uint64_t unsaved;        /* a journal has committed all before it */
-	uint64_t revision; /* a cursor with a lower one has gaps to read */
-	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
+	/* The messages and bytes that have arrived so far. */
+	uint64_t end, end_bytes;
+	/* The journal has committed all store entries before this place in the
+	 * stream. */
+	uint64_t unsaved;
+	/* A cursor whose revision is lower than this must look for new gaps. */
+	uint64_t revision;
+	/* The last seq that this node has published, and the last that is
+	 * acknowledged. */
+	uint64_t published, taken;
 	uint64_t asked; /* acknowledgement was requested up to this seq */
-	bool linked;    /* to a neighbor */
-	bool kept;      /* to one that keeps messages */
-	bool single;    /* see EV_SINGLE */
-	bool outage;    /* taken messages stay queued (R23) */
-	bool dialing;   /* a dial is pending */
-	/* With a journal these include earlier runs; without, the size is 0. */
+	bool linked;    /* the node has at least one neighbor */
+	bool kept;      /* at least one neighbor stores messages */
+	bool single;    /* this daemon is the network's only member */
+	/* No seed is reachable, so even acknowledged messages stay queued
+	 * (R23). */
+	bool outage;
+	bool dialing; /* a dial is pending */
+	/* The number and size of this node's unacknowledged messages. With a
+	 * journal they include those from before a restart; without one, the
+	 * size is 0. */
 	uint64_t unacked, unacked_bytes;
-	bool near_daemon; /* a neighbor is one, or forwards to one */
-	bool told;        /* one neighbor has announced its whole store, */
-	bool informed;    /* all have, */
-	bool current;     /* and all of that has arrived */
+	bool near_daemon; /* a neighbor is a daemon, or forwards to one */
+	/* A neighbor has announced its whole store, or the wait for that is
+	 * over. */
+	bool told;
+	bool informed; /* all neighbors have finished announcing their stores */
+	/* `informed`, and no announced message is still missing. */
+	bool current;
 };
 
 enum fate {
 	FATE_HELD,
-	FATE_WANTED, /* it will be fetched or given up */
-	FATE_GONE,   /* seen or given up, and older than all that is held */
-	FATE_LOST,   /* given up, after a message that is held */
+	FATE_WANTED, /* the message will be fetched, or else given up */
+	FATE_GONE, /* the message was evicted, or lost before all stored ones */
+	FATE_LOST, /* the message was given up, and an earlier one is stored */
 	FATE_UNKNOWN
 };
 
-/* Returns the start of a local consumer whose age was age_ms at measured_ms.
- * Counting back from now_ms would move the start by the time that the request
- * has waited, and turn owed messages into history. That is only the fallback,
- * for a measured_ms that is 0 or comes from another time namespace. */
+/* Returns when a local consumer started, given its age at measured_ms. If
+ * measured_ms is 0 or from another time namespace, now_ms is used instead. That
+ * is less exact: the request's waiting time moves the start, and makes new
+ * messages look like history. */
 int64_t stream_start_ms(int64_t now_ms, int64_t age_ms, int64_t measured_ms);
 
 struct outlook node_outlook(const struct node *n);
-/* Begins a cursor, and sets its start: after that position, or afresh if it is
- * NULL or was never reached. Returns whether nothing after it has been lost. */
+/* Starts a cursor after the saved journal position. If `position` is NULL or
+ * was never reached, it starts like a new consumer. Returns true if it has
+ * resumed and no later message is lost. */
 bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
 	       const int64_t *position);
-/* Passes on new gaps, then up to STREAM_SLICES slices of about 64 KiB in all.
- * Returns whether more messages can be read. */
+/* Passes new gaps to c->put, and then up to STREAM_SLICES slices of about 64
+ * KiB in all. Returns whether more messages can be read. */
 bool node_read(struct node *n, int64_t now_ms, struct cursor *c);
-/* For a cursor that was at the end before the last step: passes on the messages
- * and losses among its effects. These reach the consumer even if the store is
- * too small for them. */
+/* Passes the messages and losses among a step's effects to a cursor that was at
+ * the end before that step. This way they reach the consumer even if the store
+ * is too small for them. */
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step);
 bool node_is_at_end(const struct node *n, const struct cursor *c);
-/* Updates the age in the event of one message from the node's current data. */
+/* Lowers e->existed_ms if the node has meanwhile learned that the event's
+ * message is older. */
 void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e);
-/* Appends a struct range for all that the store holds. */
+/* Appends a struct range to `ranges` for each span of stored messages. */
 void node_held(const struct node *n, struct buf *ranges);
-/* Sets the place of the slowest reader. Later messages are kept until the store
- * is full. */
+/* Tells the node how far its slowest consumer has read. Later messages are kept
+ * until the store is full. */
 void node_keep_from(struct node *n, uint64_t place);
-/* Returns the fate of the first message of *r, and cuts *r to the messages that
- * share it. */
+/* Returns whether the first message of *r is stored, awaited or gone, and
+ * shortens *r to the leading messages in that state. */
 enum fate node_fate(struct node *n, struct range *r);
 
 #endif

@@ -1,4 +1,5 @@
-/* The events of a subscription: from its source, and to its consumer. */
+/* The events of a subscription. They flow from a source (a node, or the local
+ * daemon) through a ledger to the consumer. */
 #ifndef CORE_SUB_EVENT_H
 #define CORE_SUB_EVENT_H
 
@@ -6,34 +7,51 @@
 
 enum sub_kind {
 	SUB_MESSAGES,
-	SUB_SKIPPED, /* history, other topics, its own, or expired */
-	SUB_GAP,     /* these cannot be delivered */
-	/* Only to the consumer: */
-	SUB_MISSED, /* a loss without numbers; `period` is in ms since 1970 */
-	/* Only from the source: */
-	SUB_OWN,      /* the consumer published these */
-	SUB_NOT_OWN,  /* that failed, and the numbers may be used again */
-	SUB_EXPECTED, /* these come before later runs at the same address */
-	SUB_BEHIND,   /* the store evicted unread messages */
-	/* The source has passed on all that it has. Runs that it cannot name
-	 * were active until period.to_ms; INT64_MIN if there are none. */
+	/* Messages that are left out on purpose: old or expired ones, other
+	 * topics, or the consumer's own. */
+	SUB_SKIPPED,
+	SUB_GAP, /* the messages in `range` cannot be delivered */
+	/* An unknown number of messages was lost during `period` (ms since
+	 * 1970). Only consumers get this event. */
+	SUB_MISSED,
+	/* The remaining kinds come from the source, and do not reach the
+	 * consumer. */
+	SUB_OWN, /* the consumer itself published the messages in `range` */
+	/* Revokes a SUB_OWN: publishing has failed, and the seqs may be
+	 * reused. */
+	SUB_NOT_OWN,
+	/* The messages in `range` must precede those of later runs at the same
+	 * address. */
+	SUB_EXPECTED,
+	SUB_BEHIND, /* the store evicted unread messages */
+	/* The source has passed on all that it has. period.to_ms is the time of
+	 * the newest message of the runs that it has forgotten, or INT64_MIN if
+	 * there are none. */
 	SUB_CURRENT
 };
 
 struct sub_event {
 	enum sub_kind kind;
-	enum claim claim; /* GAP, from the source */
-	bool evicted;     /* GAP: they reached the store, but were not read */
-	bool repeated;    /* SKIPPED: they were passed on long ago */
-	struct batch *batch; /* MESSAGES; otherwise NULL */
-	int64_t offset; /* MESSAGES from node_read: their positions minus seqs
-			 */
-	/* MESSAGES that may expire: when they provably existed, on the node's
-	 * clock; INT64_MAX if that is unknown. */
+	/* For a SUB_GAP from the source: whether the consumer should have
+	 * received the messages. */
+	enum claim claim;
+	/* For SUB_GAP: the messages arrived, but were evicted before they were
+	 * read. */
+	bool evicted;
+	/* For SUB_SKIPPED: the messages are duplicates of ones delivered long
+	 * ago. */
+	bool repeated;
+	/* Holds the messages of SUB_MESSAGES; otherwise NULL. */
+	struct batch *batch;
+	/* For SUB_MESSAGES from node_read: a message's journal position is its
+	 * seq plus this offset. */
+	int64_t offset;
+	/* For SUB_MESSAGES with a TTL: the earliest time at which they are
+	 * known to have existed, on the node's clock; INT64_MAX if unknown. */
 	int64_t existed_ms;
 	union {
 		struct range range;
-		struct period period; /* MISSED, CURRENT */
+		struct period period; /* for SUB_MISSED and SUB_CURRENT */
 	};
 };
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#define OVERHEAD 128 /* for each message, as the store counts it */
+#define OVERHEAD 128 /* bytes charged for each message, like STORE_OVERHEAD */
 
 struct holdback {
 	struct sub_event event;

@@ -1,5 +1,6 @@
-/* Events of one run that wait for earlier messages, sorted by seq. A list is a
- * pointer, NULL when empty. *bytes counts the memory of all lists. Pure. */
+/* A reorder buffer: the events of one publisher's run that wait for earlier
+ * messages, sorted by seq. An empty list is a NULL pointer. *bytes counts the
+ * memory of all lists together. Pure. */
 #ifndef CORE_HOLDBACK_H
 #define CORE_HOLDBACK_H
 
@@ -7,7 +8,8 @@
 
 struct holdback;
 
-/* Returns false when out of memory. */
+/* Inserts a copy of the event, which keeps its messages alive. Returns false
+ * when out of memory. */
 bool holdback_add(struct holdback **list, uint64_t *bytes,
 		  const struct sub_event *e);
 /* Removes the first event if it ends at or before that seq. The caller releases

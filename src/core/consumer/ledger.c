@@ -10,37 +10,48 @@
 #include <uthash.h>
 #include <utlist.h>
 
-/* The announcement of a message may trail a later message by this much. */
+/* How long a message must be missing before the source is asked about it. Its
+ * announcement may arrive this long after a later message. */
 #define PATIENCE_MS 1000
-#define HOLES_MAX 4096      /* of a run; beyond that the oldest becomes a gap */
-#define EXCLUDED_MAX 524288 /* ranges of a run: 8 MiB */
+/* The most missing ranges in one run. Beyond that, the oldest is reported as a
+ * gap. */
+#define HOLES_MAX 4096
+/* The most ranges in one run's `excluded` set, which then takes 8 MiB. */
+#define EXCLUDED_MAX 524288
 
 /* The delivery state of one run. */
 struct track {
-	struct kin kin; /* must be first */
+	struct kin kin; /* must be first: it is cast back to the track */
 	struct identity run;
 	struct holdback *held;
-	struct ranges had;  /* delivered or skipped */
-	struct ranges done; /* `had`, plus undeliverable messages */
-	/* Messages to skip when they arrive. They are not in `had`, because
-	 * they may be far ahead of the stream, with a hole before each. */
+	struct ranges had;  /* the seqs that were delivered or skipped */
+	struct ranges done; /* `had`, plus the seqs that cannot be delivered */
+	/* Messages to skip when they arrive, such as the consumer's own. They
+	 * are kept apart from `had`, where those far ahead of the stream would
+	 * each create a hole. */
 	struct ranges excluded;
-	uint64_t newest;   /* the last seq that was passed on in order */
-	uint64_t expected; /* later runs at its address wait up to this seq */
-	uint64_t recorded; /* runs_seen at its last entry for the checkpoint */
-	bool waits;        /* for an earlier run at its address */
-	bool resumed;      /* it is in the checkpoint */
-	bool from_start;   /* see is_owed */
+	uint64_t newest; /* the last seq that was passed on in order */
+	/* Later runs at the same address wait until this run is complete up to
+	 * this seq. */
+	uint64_t expected;
+	/* ledger.runs_seen when this run last produced an event for the
+	 * checkpoint. */
+	uint64_t recorded;
+	bool waits;   /* an earlier run at the same address must finish first */
+	bool resumed; /* the run was in the consumer's checkpoint */
+	/* Messages that are missing at the start of the run count as lost
+	 * too. */
+	bool from_start;
 	bool unsigned_had; /* the last message had no signature */
-	bool has_holes;    /* it is in with_holes */
-	uint64_t hole;     /* start of the first hole at the last check */
-	int64_t hole_ms;   /* when that hole was first seen */
-	struct track *prev, *next;           /* by_use */
-	struct track *hole_prev, *hole_next; /* with_holes */
+	bool has_holes;    /* the track is in the list ledger.with_holes */
+	uint64_t hole;     /* the first missing seq at the last ledger_holes */
+	int64_t hole_ms;   /* when `hole` last changed */
+	struct track *prev, *next; /* links of the list ledger.by_use */
+	struct track *hole_prev, *hole_next; /* links of ledger.with_holes */
 	UT_hash_handle hh;
 };
 
-/* --- holes and order --- */
+/* --- finding missing messages, and restoring the order --- */
 
 static bool next_hole(const struct track *t, uint64_t from, struct span *hole)
 {
@@ -53,7 +64,7 @@ static bool next_hole(const struct track *t, uint64_t from, struct span *hole)
 			  last > t->expected ? last : t->expected, hole);
 }
 
-static void list_holes(struct ledger *l, struct track *t, bool any)
+static void set_has_holes(struct ledger *l, struct track *t, bool any)
 {
 	if (any && !t->has_holes)
 		DL_APPEND2(l->with_holes, t, hole_prev, hole_next);
@@ -63,25 +74,25 @@ static void list_holes(struct ledger *l, struct track *t, bool any)
 }
 
 /* Returns the seq up to which nothing is missing. */
-static uint64_t complete_to(const struct track *t)
+static uint64_t last_contiguous_seq(const struct track *t)
 {
 	return t->done.n > 0 && t->done.v[0].first == 1 ? t->done.v[0].last : 0;
 }
 
-static struct track *predecessor(const struct track *t)
+static struct track *previous_run(const struct track *t)
 {
 	return (struct track *)t->kin.earlier;
 }
 
-/* Makes the gaps of the earlier runs at the address final. It stops at a run
- * that has passed on a message, which has already closed its own
- * predecessors. */
-static void close_predecessors(struct track *t)
+/* Makes the gaps of earlier runs at the same address final, so that late
+ * arrivals cannot break the order. It stops after a run that has delivered a
+ * message, because that run has already done this for its own predecessors. */
+static void finalize_earlier_runs(struct track *t)
 {
-	for (bool last = false; !last && (t = predecessor(t)) != NULL;) {
+	for (bool last = false; !last && (t = previous_run(t)) != NULL;) {
 		last = t->newest > 0;
-		if (complete_to(t) > t->newest)
-			t->newest = complete_to(t);
+		if (last_contiguous_seq(t) > t->newest)
+			t->newest = last_contiguous_seq(t);
 	}
 }
 
@@ -96,7 +107,7 @@ static void emit_in_order(struct ledger *l, struct track *t,
 
 	if (e->batch != NULL && e->range.last > t->newest) {
 		if (t->newest == 0)
-			close_predecessors(t);
+			finalize_earlier_runs(t);
 		if (part.range.first <= t->newest)
 			part.range.first = t->newest + 1;
 		t->newest = e->range.last;
@@ -110,7 +121,7 @@ static void emit_in_order(struct ledger *l, struct track *t,
 	}
 }
 
-static void release(struct ledger *l, struct track *t, uint64_t seq)
+static void emit_held_events(struct ledger *l, struct track *t, uint64_t seq)
 {
 	struct sub_event e;
 
@@ -120,47 +131,48 @@ static void release(struct ledger *l, struct track *t, uint64_t seq)
 	}
 }
 
-static struct track *successor(const struct track *t)
+static struct track *next_run(const struct track *t)
 {
 	return (struct track *)t->kin.later;
 }
 
-static bool holds_up_successor(const struct track *t)
+static bool blocks_next_run(const struct track *t)
 {
-	return t != NULL &&
-	       (t->waits || t->held != NULL || complete_to(t) < t->expected);
+	return t != NULL && (t->waits || t->held != NULL ||
+			     last_contiguous_seq(t) < t->expected);
 }
 
 /* Emits the held events of the run and its successors that are now in order. */
-static void release_lineage(struct ledger *l, struct track *t)
+static void emit_unblocked_events(struct ledger *l, struct track *t)
 {
 	for (struct track *next; t != NULL; t = next) {
 		if (!t->waits)
-			release(l, t, complete_to(t));
-		next = successor(t);
-		if (next == NULL || next->waits == holds_up_successor(t))
+			emit_held_events(l, t, last_contiguous_seq(t));
+		next = next_run(t);
+		if (next == NULL || next->waits == blocks_next_run(t))
 			return;
 		next->waits = !next->waits;
 	}
 }
 
-/* Returns whether messages of the run or of a successor wait for its holes. */
-static bool holds_up_messages(const struct track *t)
+/* Returns whether messages are held back in this run, or in a later run that
+ * waits for it. */
+static bool has_blocked_messages(const struct track *t)
 {
-	while (t->held == NULL && successor(t) != NULL && successor(t)->waits)
-		t = successor(t);
+	while (t->held == NULL && next_run(t) != NULL && next_run(t)->waits)
+		t = next_run(t);
 	return t->held != NULL;
 }
 
 /* Emits the event, or holds it back until it is in order. If memory for that is
  * lacking, its messages become a gap. */
-static void pass_on(struct ledger *l, struct track *t,
-		    const struct sub_event *e)
+static void emit_or_hold_back(struct ledger *l, struct track *t,
+			      const struct sub_event *e)
 {
 	if (l->held_max == 0 || e->kind == SUB_SKIPPED)
 		l->emit(l->ctx, e);
 	else if (!t->waits && t->held == NULL &&
-		 e->range.last <= complete_to(t))
+		 e->range.last <= last_contiguous_seq(t))
 		emit_in_order(l, t, e);
 	else if (!holdback_add(&t->held, &l->held, e))
 		l->emit(l->ctx, &(struct sub_event){ .kind = SUB_GAP,
@@ -168,15 +180,15 @@ static void pass_on(struct ledger *l, struct track *t,
 						     .range = e->range });
 }
 
-/* --- entering events --- */
+/* --- recording the source's events --- */
 
-/* Returns whether the consumer must be told of the gap. The source has applied
- * the rule of guarantee.c. In addition, a hole in history that the consumer has
- * begun to read is reported if the consumer was slow, has resumed, or expects
- * order. Sources before 0.3.0 know no ages, so for them only the beginning of a
- * run can be history. */
-static bool is_owed(const struct ledger *l, const struct track *t,
-		    const struct sub_event *gap)
+/* Returns whether the consumer must be told of the gap. That normally follows
+ * from gap->claim. A gap in history also counts if the consumer has earlier
+ * messages of the run, and was slow, has resumed, or expects order. Sources
+ * before 0.3.0 give CLAIM_UNKNOWN; then only the beginning of a run can be
+ * history. */
+static bool must_report_gap(const struct ledger *l, const struct track *t,
+			    const struct sub_event *gap)
 {
 	bool begun = t->had.n > 0 && t->had.v[0].first < gap->range.first;
 
@@ -185,8 +197,10 @@ static bool is_owed(const struct ledger *l, const struct track *t,
 	return gap->claim == CLAIM_OWED || begun || t->from_start;
 }
 
-/* Enters the parts of the event that are new, and passes them on. */
-static bool enter(struct ledger *l, struct track *t, const struct sub_event *e)
+/* Records the parts of the event that are new, and passes them on. Returns
+ * false when out of memory. */
+static bool record_and_emit(struct ledger *l, struct track *t,
+			    const struct sub_event *e)
 {
 	const struct ranges *known = e->kind == SUB_GAP ? &t->done : &t->had;
 
@@ -197,7 +211,8 @@ static bool enter(struct ledger *l, struct track *t, const struct sub_event *e)
 
 		part.range.first = v.first;
 		part.range.last = v.last;
-		if (excluded || (e->kind == SUB_GAP && !is_owed(l, t, &part))) {
+		if (excluded ||
+		    (e->kind == SUB_GAP && !must_report_gap(l, t, &part))) {
 			part.kind = SUB_SKIPPED;
 			part.batch = NULL;
 		}
@@ -206,15 +221,17 @@ static bool enter(struct ledger *l, struct track *t, const struct sub_event *e)
 		     ranges_insert(&t->had, v.first, v.last) != ERR_OK))
 			return false;
 		t->recorded = l->runs_seen;
-		pass_on(l, t, &part);
+		emit_or_hold_back(l, t, &part);
 	}
 	return true;
 }
 
-/* Passes on duplicates of a long idle run as skipped, so that the checkpoint
- * keeps the run. No size of checkpoint would suffice otherwise: restarting
- * nodes with full tables fetch dropped runs from each other again and again. */
-static void renew(struct ledger *l, struct track *t, const struct range *r)
+/* Emits duplicates from a long idle run as SUB_SKIPPED, so that the consumer's
+ * checkpoint does not drop the run. Otherwise no checkpoint would be large
+ * enough, because restarting nodes with full tables keep fetching dropped runs
+ * from each other. */
+static void refresh_in_checkpoint(struct ledger *l, struct track *t,
+				  const struct range *r)
 {
 	struct sub_event e = { .kind = SUB_SKIPPED, .repeated = true };
 	struct span v;
@@ -227,54 +244,57 @@ static void renew(struct ledger *l, struct track *t, const struct range *r)
 	l->emit(l->ctx, &e);
 }
 
-static bool give_up(struct ledger *l, struct track *t, struct span v)
+static bool report_span_as_gap(struct ledger *l, struct track *t, struct span v)
 {
-	return enter(
+	return record_and_emit(
 		l, t,
 		&(struct sub_event){ .kind = SUB_GAP,
 				     .claim = CLAIM_OWED,
 				     .range = { t->run, v.first, v.last } });
 }
 
-static void bound_holes(struct ledger *l, struct track *t, struct ranges *set)
+static void enforce_hole_limit(struct ledger *l, struct track *t,
+			       struct ranges *set)
 {
 	while (set->n > HOLES_MAX) {
 		struct span v = { set->v[0].last + 1, set->v[1].first - 1 };
 
-		if (!give_up(l, t, v))
+		if (!report_span_as_gap(l, t, v))
 			return;
-		release(l, t, v.last); /* before the gap counts as had */
+		/* Emit the gap first: once its seqs are in `had`, emit_in_order
+		 * would omit it. */
+		emit_held_events(l, t, v.last);
 		if (ranges_insert(set, v.first, v.last) != ERR_OK)
 			return;
 	}
 }
 
-/* Enforces the limits and releases held events after a change of the run. Old
- * exclusions are removed half at a time, so that each is moved only a few
- * times. */
-static void tidy(struct ledger *l, struct track *t)
+/* Limits the run's holes and `excluded` ranges, and emits the held events that
+ * are now in order. Old excluded ranges are removed half at a time, to amortize
+ * moving the array. */
+static void enforce_limits_and_flush(struct ledger *l, struct track *t)
 {
 	struct ranges *excluded = &t->excluded;
 	uint64_t middle =
 		excluded->n > 1 ? excluded->v[excluded->n / 2].last : 0;
 	struct span hole;
 
-	bound_holes(l, t, &t->had);
-	bound_holes(l, t, &t->done);
+	enforce_hole_limit(l, t, &t->had);
+	enforce_hole_limit(l, t, &t->done);
 	if (middle > 0 &&
-	    (middle <= complete_to(t) || excluded->n >= EXCLUDED_MAX))
+	    (middle <= last_contiguous_seq(t) || excluded->n >= EXCLUDED_MAX))
 		(void)!ranges_remove(excluded, 1, middle);
-	release_lineage(l, t);
-	list_holes(l, t, next_hole(t, 1, &hole));
+	emit_unblocked_events(l, t);
+	set_has_holes(l, t, next_hole(t, 1, &hole));
 }
 
 /* Resets the run at its first signed message. Earlier unsigned messages in its
  * name were forged, and must not use up its seqs (R18). */
-static void note_signer(struct ledger *l, struct track *t,
-			const struct batch *b)
+static void reset_on_first_signature(struct ledger *l, struct track *t,
+				     const struct batch *b)
 {
 	if (t->unsigned_had && b->key[0] != '\0') {
-		release(l, t, SEQ_MAX);
+		emit_held_events(l, t, SEQ_MAX);
 		ranges_free(&t->had);
 		ranges_free(&t->done);
 		t->newest = 0;
@@ -282,13 +302,13 @@ static void note_signer(struct ledger *l, struct track *t,
 	t->unsigned_had = b->key[0] == '\0';
 }
 
-/* --- the table --- */
+/* --- the table of runs --- */
 
-static void forget(struct ledger *l, struct track *t)
+static void free_track(struct ledger *l, struct track *t)
 {
 	struct sub_event e;
 
-	list_holes(l, t, false);
+	set_has_holes(l, t, false);
 	DL_DELETE(l->by_use, t);
 	HASH_DEL(l->table, t);
 	lineage_remove(&l->lineage, &t->kin);
@@ -303,19 +323,19 @@ static void forget(struct ledger *l, struct track *t)
 void ledger_free(struct ledger *l)
 {
 	while (l->table != NULL)
-		forget(l, l->table);
+		free_track(l, l->table);
 	if (l->forgotten != NULL)
 		retired_free(l->forgotten);
 	free(l->forgotten);
 	l->forgotten = NULL;
 }
 
-/* Remembers how far a forgotten run was complete, so that its beginning is
- * no hole if the run returns. The lowest bit says that it had no gaps either;
- * only then is none of it new. */
-static void remember(struct ledger *l, const struct track *t)
+/* Saves how far a run was complete before its track is freed, so that those
+ * messages do not look missing if the run returns. The lowest bit of the saved
+ * number says that none of them was a gap. */
+static void save_evicted_progress(struct ledger *l, const struct track *t)
 {
-	uint64_t last = complete_to(t);
+	uint64_t last = last_contiguous_seq(t);
 	struct span gap;
 	bool had = last > 0 && !ranges_gap(&t->had, 1, last, &gap);
 
@@ -328,7 +348,7 @@ static void remember(struct ledger *l, const struct track *t)
 	retired_add(l->forgotten, &t->run, last << 1 | had, t->unsigned_had);
 }
 
-static void recall(const struct ledger *l, struct track *t)
+static void restore_evicted_progress(const struct ledger *l, struct track *t)
 {
 	uint64_t entry;
 
@@ -341,16 +361,16 @@ static void recall(const struct ledger *l, struct track *t)
 		(void)!ranges_insert(&t->had, 1, t->newest);
 }
 
-static void forget_oldest(struct ledger *l)
+static void evict_oldest_track(struct ledger *l)
 {
 	struct track *t = l->by_use;
 
 	for (struct span v = { 0, 0 }; next_hole(t, v.last + 1, &v);)
-		(void)give_up(l, t, v);
-	release(l, t, SEQ_MAX);
-	release_lineage(l, t);
-	remember(l, t);
-	forget(l, t);
+		(void)report_span_as_gap(l, t, v);
+	emit_held_events(l, t, SEQ_MAX);
+	emit_unblocked_events(l, t);
+	save_evicted_progress(l, t);
+	free_track(l, t);
 }
 
 static struct track *add_track(struct ledger *l, const struct identity *run,
@@ -361,7 +381,7 @@ static struct track *add_track(struct ledger *l, const struct identity *run,
 	if (t == NULL)
 		return NULL;
 	if (l->table != NULL && HASH_COUNT(l->table) >= l->runs_max)
-		forget_oldest(l);
+		evict_oldest_track(l);
 	t->run = *run;
 	t->from_start =
 		l->behind || (l->since != 0 && run->incarnation > l->since);
@@ -375,12 +395,13 @@ static struct track *add_track(struct ledger *l, const struct identity *run,
 		return NULL;
 	}
 	l->runs_seen++;
-	recall(l, t);
-	t->waits = holds_up_successor(predecessor(t));
+	restore_evicted_progress(l, t);
+	t->waits = blocks_next_run(previous_run(t));
 	return t;
 }
 
-static struct track *track_of(struct ledger *l, const struct identity *run)
+static struct track *find_or_add_track(struct ledger *l,
+				       const struct identity *run)
 {
 	struct track *t = l->by_use != NULL ? l->by_use->prev : NULL;
 	unsigned hash;
@@ -398,18 +419,18 @@ static struct track *track_of(struct ledger *l, const struct identity *run)
 	return t;
 }
 
-/* Stops waiting for expected messages, because a source that has overtaken the
- * consumer may have forgotten their runs. */
-static void drop_expectations(struct ledger *l)
+/* Cancels every SUB_EXPECTED. After the consumer has fallen behind, the source
+ * may have forgotten those runs, and later runs would wait in vain. */
+static void clear_expected_ranges(struct ledger *l)
 {
 	for (struct track *t = l->with_holes, *next; t != NULL; t = next) {
 		next = t->hole_next;
 		t->expected = 0;
-		tidy(l, t);
+		enforce_limits_and_flush(l, t);
 	}
 }
 
-/* --- the interface --- */
+/* --- public functions --- */
 
 bool ledger_put(struct ledger *l, const struct sub_event *e)
 {
@@ -419,18 +440,18 @@ bool ledger_put(struct ledger *l, const struct sub_event *e)
 
 	if (e->kind == SUB_BEHIND || e->kind == SUB_CURRENT) {
 		if (l->behind && e->kind == SUB_CURRENT)
-			drop_expectations(l);
+			clear_expected_ranges(l);
 		l->behind = e->kind == SUB_BEHIND;
 		return true;
 	}
 	if (e->kind == SUB_EXPECTED && l->held_max == 0)
 		return true;
-	t = track_of(l, &r->run);
+	t = find_or_add_track(l, &r->run);
 	if (t == NULL)
 		return false;
 	if (e->batch != NULL) {
-		note_signer(l, t, e->batch);
-		renew(l, t, r);
+		reset_on_first_signature(l, t, e->batch);
+		refresh_in_checkpoint(l, t, r);
 	}
 	if (e->kind == SUB_OWN)
 		good = ranges_insert(&t->excluded, r->first, r->last) == ERR_OK;
@@ -439,14 +460,14 @@ bool ledger_put(struct ledger *l, const struct sub_event *e)
 	else if (e->kind == SUB_EXPECTED)
 		t->expected = r->last;
 	else
-		good = enter(l, t, e);
-	tidy(l, t);
+		good = record_and_emit(l, t, e);
+	enforce_limits_and_flush(l, t);
 	return good && ledger_limit(l, l->held_max);
 }
 
 bool ledger_resume(struct ledger *l, const struct range *r)
 {
-	struct track *t = track_of(l, &r->run);
+	struct track *t = find_or_add_track(l, &r->run);
 	struct span hole;
 
 	if (t == NULL)
@@ -458,7 +479,7 @@ bool ledger_resume(struct ledger *l, const struct range *r)
 	if (ranges_insert(&t->had, r->first, r->last) != ERR_OK ||
 	    ranges_insert(&t->done, r->first, r->last) != ERR_OK)
 		return false;
-	list_holes(l, t, next_hole(t, 1, &hole));
+	set_has_holes(l, t, next_hole(t, 1, &hole));
 	return true;
 }
 
@@ -469,11 +490,11 @@ bool ledger_limit(struct ledger *l, uint64_t bytes)
 		struct span v;
 
 		next = t->hole_next;
-		while (l->held > bytes && holds_up_messages(t) &&
+		while (l->held > bytes && has_blocked_messages(t) &&
 		       next_hole(t, 1, &v)) {
-			if (!give_up(l, t, v))
+			if (!report_span_as_gap(l, t, v))
 				return false;
-			tidy(l, t);
+			enforce_limits_and_flush(l, t);
 		}
 	}
 	return true;

@@ -13,8 +13,8 @@ struct view_entry {
 	UT_hash_handle hh;
 };
 
-static struct view_entry *find(const struct member_view *v,
-			       const struct identity *id)
+static struct view_entry *find_entry_by_address(const struct member_view *v,
+						const struct identity *id)
 {
 	char address[ADDR_TEXT_MAX];
 	struct view_entry *e;
@@ -24,8 +24,8 @@ static struct view_entry *find(const struct member_view *v,
 	return e;
 }
 
-static struct view_entry *add(struct member_view *v,
-			      const struct member_record *m)
+static struct view_entry *add_entry(struct member_view *v,
+				    const struct member_record *m)
 {
 	struct view_entry *e = calloc(1, sizeof *e);
 
@@ -40,15 +40,17 @@ static struct view_entry *add(struct member_view *v,
 	return NULL;
 }
 
-static void forget(struct member_view *v, struct view_entry *e)
+static void remove_entry(struct member_view *v, struct view_entry *e)
 {
 	assert((e == v->table) == (e->hh.prev == NULL));
 	HASH_DEL(v->table, e);
 	free(e);
 }
 
-/* Seeds of 0.1.0 give no incarnation. */
-static bool is_run(const struct view_entry *e, const struct identity *id)
+/* Returns whether the entry exists and has the incarnation of `id`. An
+ * incarnation of 0 matches any, because seeds of 0.1.0 give none. */
+static bool matches_incarnation(const struct view_entry *e,
+				const struct identity *id)
 {
 	return e != NULL &&
 	       (e->record.id.incarnation == id->incarnation ||
@@ -68,15 +70,15 @@ void member_view_free(struct member_view *v)
 
 bool member_view_restore(struct member_view *v, const struct member_record *m)
 {
-	struct view_entry *e = find(v, &m->id);
+	struct view_entry *e = find_entry_by_address(v, &m->id);
 	bool gone = m->state == MEMBER_LEFT || m->state == MEMBER_DEAD;
 
 	if (e == NULL)
-		return gone || add(v, m) != NULL;
+		return gone || add_entry(v, m) != NULL;
 	if (!gone)
 		e->record = *m;
-	else if (is_run(e, &m->id))
-		forget(v, e);
+	else if (matches_incarnation(e, &m->id))
+		remove_entry(v, e);
 	return true;
 }
 
@@ -94,14 +96,14 @@ static bool emit_death(struct member_view *v, struct view_entry *e,
 	m.state = how;
 	if (!v->emit(v->ctx, &m))
 		return false;
-	forget(v, e);
+	remove_entry(v, e);
 	return true;
 }
 
 static void apply_join(struct member_view *v, struct view_entry *e,
 		       const struct member_record *m)
 {
-	if (is_run(e, &m->id)) {
+	if (matches_incarnation(e, &m->id)) {
 		e->marked = true;
 		if (e->record.state != MEMBER_LISTED && v->emit(v->ctx, m))
 			e->record = *m;
@@ -109,21 +111,21 @@ static void apply_join(struct member_view *v, struct view_entry *e,
 	}
 	if (e != NULL && !emit_death(v, e, MEMBER_DEAD))
 		return;
-	e = add(v, m);
+	e = add_entry(v, m);
 	if (e == NULL)
 		return;
 	e->marked = true;
 	if (!v->emit(v->ctx, m))
-		forget(v, e);
+		remove_entry(v, e);
 }
 
 void member_view_apply(struct member_view *v, const struct member_record *m)
 {
-	struct view_entry *e = find(v, &m->id);
+	struct view_entry *e = find_entry_by_address(v, &m->id);
 
 	if (m->state == MEMBER_LISTED)
 		apply_join(v, e, m);
-	else if (is_run(e, &m->id))
+	else if (matches_incarnation(e, &m->id))
 		(void)emit_death(v, e, m->state);
 }
 
@@ -135,9 +137,9 @@ void member_view_unmark(struct member_view *v)
 
 void member_view_mark(struct member_view *v, const struct identity *id)
 {
-	struct view_entry *e = find(v, id);
+	struct view_entry *e = find_entry_by_address(v, id);
 
-	if (is_run(e, id))
+	if (matches_incarnation(e, id))
 		e->marked = true;
 }
 

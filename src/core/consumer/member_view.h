@@ -17,17 +17,18 @@ struct member_view {
 };
 
 void member_view_free(struct member_view *v);
-/* Enters a saved record without an event. MEMBER_REPORTED: the consumer may or
- * may not know the member, so either a join or a death is news. Returns false
- * when out of memory. */
+/* Loads a saved record without emitting an event. With the state
+ * MEMBER_REPORTED it is unknown what the consumer was told, so the next join or
+ * death is emitted either way. Returns false when out of memory. */
 bool member_view_restore(struct member_view *v, const struct member_record *m);
 /* Emits every entry as a record for member_view_restore. */
 void member_view_dump(const struct member_view *v);
-/* Emits a join or a death, unless the consumer knows it. */
+/* Emits the member's join or death, unless the consumer was already told. */
 void member_view_apply(struct member_view *v, const struct member_record *m);
 
-/* To compare with a complete list: unmark, mark each of its members, and sweep.
- * The sweep emits a death for entries that neither were marked nor joined. */
+/* To reconcile the view with a complete list: call member_view_unmark, mark
+ * each listed member, and sweep. The sweep emits a death for each entry that
+ * was neither marked nor has joined meanwhile. */
 void member_view_unmark(struct member_view *v);
 void member_view_mark(struct member_view *v, const struct identity *id);
 void member_view_sweep(struct member_view *v);

@@ -14,7 +14,7 @@ struct item {
 	struct rank rank;
 };
 
-static struct item *items(const struct replay *r, size_t *n)
+static struct item *item_array(const struct replay *r, size_t *n)
 {
 	*n = r->items.len / sizeof(struct item);
 	return (void *)r->items.data;
@@ -47,8 +47,8 @@ static int compare_ranks(const struct rank *a, const struct rank *b)
 					: COMPARE(a->time_ms, b->time_ms);
 }
 
-/* SUB_MISSED has no run, and comes first. */
-static int by_seq(const void *a, const void *b)
+/* Orders events by run and seq. SUB_MISSED has no run, and comes first. */
+static int compare_by_seq(const void *a, const void *b)
 {
 	const struct sub_event *x = &((const struct item *)a)->event;
 	const struct sub_event *y = &((const struct item *)b)->event;
@@ -60,17 +60,17 @@ static int by_seq(const void *a, const void *b)
 	return order != 0 ? order : COMPARE(x->range.first, y->range.first);
 }
 
-static int by_rank(const void *a, const void *b)
+static int compare_by_rank(const void *a, const void *b)
 {
 	const struct item *x = a, *y = b;
 	int order = compare_ranks(&x->rank, &y->rank);
 
-	return order != 0 ? order : by_seq(a, b);
+	return order != 0 ? order : compare_by_seq(a, b);
 }
 
-static void sort(struct item *v, size_t n)
+static void sort_items(struct item *v, size_t n)
 {
-	qsort(v, n, sizeof *v, by_seq);
+	qsort(v, n, sizeof *v, compare_by_seq);
 	/* No event may rank before its predecessor in the same run. */
 	for (size_t i = 1; i < n; i++)
 		if (v[i - 1].event.kind != SUB_MISSED &&
@@ -78,13 +78,13 @@ static void sort(struct item *v, size_t n)
 				   &v[i].event.range.run) &&
 		    compare_ranks(&v[i].rank, &v[i - 1].rank) < 0)
 			v[i].rank = v[i - 1].rank;
-	qsort(v, n, sizeof *v, by_rank);
+	qsort(v, n, sizeof *v, compare_by_rank);
 }
 
 void replay_sort(struct replay *r, replay_filter *keep, void *ctx)
 {
 	size_t n, kept = 0;
-	struct item *v = items(r, &n);
+	struct item *v = item_array(r, &n);
 
 	for (size_t i = r->taken; i < n; i++)
 		if (keep(ctx, &v[i].event))
@@ -94,13 +94,13 @@ void replay_sort(struct replay *r, replay_filter *keep, void *ctx)
 	r->items.len = kept * sizeof *v;
 	r->taken = 0;
 	if (kept > 1)
-		sort(v, kept);
+		sort_items(v, kept);
 }
 
 bool replay_take(struct replay *r, struct sub_event *out)
 {
 	size_t n;
-	const struct item *v = items(r, &n);
+	const struct item *v = item_array(r, &n);
 	bool any = r->taken < n;
 
 	if (any)
@@ -121,12 +121,12 @@ int range_compare(const struct range *a, const struct range *b)
 	return order != 0 ? order : (a->first > b->last) - (a->last < b->first);
 }
 
-static int by_range(const void *a, const void *b)
+static int compare_ranges(const void *a, const void *b)
 {
 	return range_compare(a, b);
 }
 
-static const struct range *members(const struct buf *set, size_t *n)
+static const struct range *range_array(const struct buf *set, size_t *n)
 {
 	*n = set->len / sizeof(struct range);
 	return (const void *)set->data;
@@ -136,13 +136,13 @@ void range_set_sort(struct buf *set)
 {
 	if (set->len > 0)
 		qsort(set->data, set->len / sizeof(struct range),
-		      sizeof(struct range), by_range);
+		      sizeof(struct range), compare_ranges);
 }
 
 size_t range_set_seek(const struct buf *set, const struct range *r)
 {
 	size_t low = 0, high;
-	const struct range *v = members(set, &high);
+	const struct range *v = range_array(set, &high);
 
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
@@ -158,7 +158,7 @@ size_t range_set_seek(const struct buf *set, const struct range *r)
 bool range_set_has(const struct buf *set, const struct range *r)
 {
 	size_t n, i = range_set_seek(set, r);
-	const struct range *v = members(set, &n);
+	const struct range *v = range_array(set, &n);
 
 	return i < n && range_compare(&v[i], r) == 0;
 }
@@ -167,8 +167,8 @@ void range_set_subtract(struct buf *out, const struct buf *set,
 			const struct buf *minus)
 {
 	size_t n, cut_count;
-	const struct range *v = members(set, &n);
-	const struct range *cuts = members(minus, &cut_count);
+	const struct range *v = range_array(set, &n);
+	const struct range *cuts = range_array(minus, &cut_count);
 
 	for (size_t i = 0; i < n; i++) {
 		struct range rest = v[i];
@@ -190,7 +190,9 @@ void range_set_subtract(struct buf *out, const struct buf *set,
 
 bool range_list_extend(struct buf *list, const struct range *r)
 {
-	const size_t recent = 16; /* ranges of several runs interleave */
+	/* Look at the last few entries, because the ranges of several runs
+	 * interleave. */
+	const size_t recent = 16;
 	struct range *v = (void *)list->data;
 	size_t n = list->len / sizeof *v;
 

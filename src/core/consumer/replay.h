@@ -1,7 +1,6 @@
-/* Sorts the backlog of a consumer by publication time, but never against the
- * seq order of a run. Pure. Zero-initialize it, add events, sort, and take
- * them.
- */
+/* Sorts a consumer's backlog by publication time, while the messages of each
+ * publisher's run stay in seq order. Zero-initialize a struct replay, and then
+ * call replay_add, replay_sort and replay_take. Pure. */
 #ifndef CORE_REPLAY_H
 #define CORE_REPLAY_H
 
@@ -12,21 +11,22 @@ struct replay {
 	struct buf items;
 	size_t taken;
 	uint64_t section;
-	uint64_t count, bytes; /* of the events that were added */
+	uint64_t count, bytes; /* the number and size of the added events */
 };
 
 typedef bool replay_filter(void *ctx, const struct sub_event *e);
 
 /* Makes room for one event. Returns false when out of memory. */
 bool replay_reserve(struct replay *r);
-/* After replay_reserve: adds a single message or a loss, and takes over the
- * reference to its batch. A loss has time 0. */
+/* Adds one message or loss event, and takes over the reference to its batch.
+ * Call replay_reserve first. For a loss, pass 0 as time_ms. */
 void replay_add(struct replay *r, const struct sub_event *e, int64_t time_ms);
 /* Events added from now on follow the earlier ones, whatever their time. */
 void replay_barrier(struct replay *r);
 /* Drops the events that `keep` rejects, and sorts the others. */
 void replay_sort(struct replay *r, replay_filter *keep, void *ctx);
-/* The caller releases the batch. Returns false if no event is left. */
+/* Moves the next event to *out; the caller releases its batch. Returns false if
+ * no event is left. */
 bool replay_take(struct replay *r, struct sub_event *out);
 
 /* A range set is a buf with a sorted array of disjoint struct range. */

@@ -1,11 +1,16 @@
-/* Keeps the members that can be dialed linked to each other, however many
- * others there are, and limits the links to relayed members (R28). */
+/* Maintains the backbone: the links to members that can be dialed directly.
+ * These links survive the loss of the seeds, so links to relayed members are
+ * limited, and must not displace them (R28). */
 #include "core/membership/membership.h"
 
-#define OUTER_COUNTED 2    /* links outside the backbone that count as dials */
-#define RELAYED_ACCEPTED 8 /* relayed neighbors; more only if urgent */
+/* At most this many links outside the backbone count toward the links that a
+ * peer needs. */
+#define OUTER_COUNTED 2
+/* With this many relayed neighbors, further ones are accepted only if their
+ * request is urgent. */
+#define RELAYED_ACCEPTED 8
 
-static unsigned count_backbone(const struct neighbors *n)
+static unsigned count_backbone_links(const struct neighbors *n)
 {
 	unsigned count = 0;
 
@@ -14,7 +19,7 @@ static unsigned count_backbone(const struct neighbors *n)
 	return count;
 }
 
-static unsigned count_relayed(const struct neighbors *n)
+static unsigned count_relayed_links(const struct neighbors *n)
 {
 	unsigned count = 0;
 
@@ -24,7 +29,7 @@ static unsigned count_relayed(const struct neighbors *n)
 	return count;
 }
 
-static unsigned count_fallback(const struct neighbors *n)
+static unsigned count_fallback_links(const struct neighbors *n)
 {
 	unsigned count = 0;
 
@@ -42,16 +47,18 @@ unsigned backbone_dials(const struct neighbors *n, const struct addr *who)
 
 int backbone_surplus(const struct neighbors *n)
 {
-	return (int)count_backbone(n) - (int)backbone_dials(n, &n->self.addr);
+	return (int)count_backbone_links(n) -
+	       (int)backbone_dials(n, &n->self.addr);
 }
 
-/* A relayed member counts its own dials, or its backbone links. Two links of
- * any kind would let three such members form an island, and so would fallback
- * links. */
+/* A relayed member counts either its outbound links, without fallback links, or
+ * its backbone links. If any two links sufficed, three relayed members could
+ * form an isolated group. */
 unsigned backbone_links_counted(const struct neighbors *n)
 {
-	unsigned inner = count_backbone(n), outer = links_count(n) - inner;
-	unsigned dialed = links_dialed(n) - count_fallback(n);
+	unsigned inner = count_backbone_links(n),
+		 outer = links_count(n) - inner;
+	unsigned dialed = links_dialed(n) - count_fallback_links(n);
 
 	if (addr_is_relayed(&n->self.addr))
 		return inner > dialed ? inner : dialed;
@@ -71,7 +78,7 @@ bool backbone_may_fall_back(const struct step *s)
 {
 	const struct dial *dials = s->m->overlay.dials;
 	unsigned want = backbone_dials(s->n, &s->n->self.addr);
-	unsigned count = count_fallback(s->n);
+	unsigned count = count_fallback_links(s->n);
 
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		count += dials[i].used && dials[i].purpose == DIAL_LAN;
@@ -91,7 +98,7 @@ bool backbone_may_dial(const struct step *s, const struct addr *a)
 		return backbone_surplus(s->n) < 0 &&
 		       (s->m->registration.registered != 0 ||
 			backbone_may_fall_back(s));
-	count = count_relayed(s->n);
+	count = count_relayed_links(s->n);
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		count += dials[i].used && addr_is_relayed(&dials[i].to.addr);
 	return count < OUTER_COUNTED;
@@ -99,7 +106,7 @@ bool backbone_may_dial(const struct step *s, const struct addr *a)
 
 bool backbone_may_accept(const struct neighbors *n, const struct addr *a)
 {
-	return !addr_is_relayed(a) || count_relayed(n) < RELAYED_ACCEPTED;
+	return !addr_is_relayed(a) || count_relayed_links(n) < RELAYED_ACCEPTED;
 }
 
 void backbone_note_listed(struct neighbors *n, const struct addr *a)

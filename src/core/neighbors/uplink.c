@@ -2,10 +2,17 @@
 
 #include <sys/param.h>
 
-#define QUEUE_MS 200      /* more delay fails the probe */
-#define JITTER_MS 30      /* plus a quarter round trip: more is not idle */
-#define PING_MS 200       /* plus two round trips: between the test's pings */
-#define PAUSE_MAX_MS 4000 /* after a late reply, to spare a full uplink */
+/* A ping that takes this much longer than the shortest suggests a full
+ * uplink. */
+#define QUEUE_MS 200
+/* On an idle uplink, a ping takes at most 1.25 times the shortest, plus
+ * this. */
+#define JITTER_MS 30
+/* The pings of the idle test are this far apart, plus two round trips. */
+#define PING_MS 200
+/* The longest pause of the idle test after a late reply. Pausing spares a full
+ * uplink. */
+#define PAUSE_MAX_MS 4000
 
 void uplink_note_rtt(struct uplink *u, int64_t rtt_ms)
 {
@@ -17,8 +24,8 @@ void uplink_on_reply(struct uplink *u, int64_t sent_ms, int64_t now_ms)
 {
 	int64_t rtt_ms = now_ms - sent_ms;
 
-	/* A repeated ping is already marked. The reply may be to its original.
-	 */
+	/* delayed_ms equals sent_ms if the ping was repeated. The reply may
+	 * then be to the first attempt, and rtt_ms would be too short. */
 	if (u->delayed_ms != sent_ms)
 		uplink_note_rtt(u, rtt_ms);
 	if (rtt_ms > (u->calibrated ? u->least_ms : 0) + QUEUE_MS)

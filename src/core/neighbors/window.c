@@ -2,19 +2,23 @@
 
 #include <sys/param.h>
 
-/* A round trip that was measured on a full line must not allow a long queue. */
+/* The window holds at most this much transfer time. Otherwise a round trip that
+ * was measured under load would allow a long queue. */
 #define SPAN_MAX_MS 1500
-#define VALID_MS 1000 /* plus two spans */
+/* A measurement stays valid for this long, plus twice span_ms. */
+#define VALID_MS 1000
 
 void line_window_note(struct line_window *w, uint32_t amount, int64_t rtt_ms,
 		      int64_t asked_ms, int64_t now_ms)
 {
-	/* TCP needs a second round trip while its own window grows. */
+	/* Allow 2.5 round trips, because TCP needs a second one while its own
+	 * window grows. */
 	int64_t span_ms = MIN(5 * MAX(rtt_ms, 0) / 2, SPAN_MAX_MS);
 	int64_t took_ms = MAX(now_ms - asked_ms, MAX(rtt_ms, 1));
 	int64_t size = MIN(amount * span_ms / took_ms, UINT32_MAX);
 
-	/* A prompt answer to a small request does not show the line's limit. */
+	/* A prompt answer to a small request says nothing about the bandwidth,
+	 * so it must not shrink the window. */
 	if (took_ms < span_ms && now_ms < w->until_ms) {
 		if (size < w->size / 2)
 			return;

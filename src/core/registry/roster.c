@@ -1,5 +1,6 @@
-/* Decides which runs live. Where the seeds agree, they are believed; otherwise
- * the run is dialed. An address has at most one live run. */
+/* Decides which runs (peer processes) are alive. Where the seeds agree, they
+ * are believed; otherwise the run is dialed. An address has at most one live
+ * run. */
 #include "core/registry/roster.h"
 
 #include "core/registry/roster_impl.h"
@@ -8,23 +9,34 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RUNS_KEPT_MAX (1u << 22) /* four times a seed's default limit */
-#define RECHECKS_MAX 10          /* routine dials in ROSTER_POLL_MS */
-#define NO_DOUBT INT64_MAX
+/* The most runs in the table: four times a seed's default limit of peers. */
+#define RUNS_KEPT_MAX (1u << 22)
+#define RECHECKS_MAX 10 /* the most routine dials in each ROSTER_POLL_MS */
+#define NO_CHECK_DUE INT64_MAX
 
 enum life { SLOT_FREE, RUN_UNSEEN, RUN_LIVE, RUN_DEAD };
 
 struct run {
-	struct identity id;       /* incarnation 0: only old seeds name it */
-	char *about;              /* or NULL */
-	uint64_t listed, dropped; /* by these seeds */
-	uint64_t missing; /* seeds whose new list has not named it yet */
-	int64_t named_ms; /* a seed last listed it, or it answered or died */
-	int64_t clear_ms; /* it last agreed with the seeds, or was dialed */
-	int64_t doubt_ms; /* when to dial it, or NO_DOUBT */
+	/* The incarnation is 0 if only old seeds, which give just addresses,
+	 * list the run. */
+	struct identity id;
+	char *about; /* the name and tags, on the heap; or NULL */
+	/* Bit sets of the seeds that list the run, and of those that have
+	 * removed it. */
+	uint64_t listed, dropped;
+	/* The seeds whose list is being read again, and has not shown the run
+	 * yet. */
+	uint64_t missing;
+	int64_t named_ms; /* when the run was last listed, answered, or died */
+	/* When `life` last matched the seeds, or a dial ended. */
+	int64_t clear_ms;
+	/* When to check the run by a dial, or NO_CHECK_DUE. */
+	int64_t check_due_ms;
 	enum life life;
 	bool dialing;
-	bool quiet; /* the doubt arose from the first list */
+	/* The pending dial stems from a seed's first list, so its result
+	 * belongs to the initial state. */
+	bool quiet;
 };
 
 static struct run *run_at(const struct roster *r, uint32_t slot)
@@ -54,7 +66,7 @@ void roster_free(struct roster *r)
 	free(r);
 }
 
-/* --- the table --------------------------------------------------------- */
+/* --- the table of runs ------------------------------------------------- */
 
 struct search {
 	const struct roster *r;
@@ -63,7 +75,7 @@ struct search {
 	uint64_t value;
 };
 
-static bool matches(const void *ctx, uint32_t slot)
+static bool matches_search(const void *ctx, uint32_t slot)
 {
 	const struct search *s = ctx;
 	const struct run *run = run_at(s->r, slot);
@@ -75,22 +87,22 @@ static bool matches(const void *ctx, uint32_t slot)
 	return s->value == (s->by == BY_LIFE ? run->life : run->id.incarnation);
 }
 
-static struct run *find(const struct roster *r, const struct addr *a,
-			enum search_by by, uint64_t value)
+static struct run *find_run(const struct roster *r, const struct addr *a,
+			    enum search_by by, uint64_t value)
 {
 	struct search s = { r, a, by, value };
 	uint32_t slot = index_find(&r->by_addr, addr_hash(a, r->host.salt),
-				   matches, &s);
+				   matches_search, &s);
 
 	return slot == INDEX_NONE ? NULL : run_at(r, slot);
 }
 
-static enum err find_or_add(struct roster *r, const struct identity *id,
-			    struct run **out)
+static enum err find_or_add_run(struct roster *r, const struct identity *id,
+				struct run **out)
 {
 	uint32_t slot;
 
-	*out = find(r, &id->addr, BY_INCARNATION, id->incarnation);
+	*out = find_run(r, &id->addr, BY_INCARNATION, id->incarnation);
 	if (*out != NULL)
 		return ERR_OK;
 	if (r->by_addr.used >= RUNS_KEPT_MAX)
@@ -108,11 +120,11 @@ static enum err find_or_add(struct roster *r, const struct identity *id,
 			      .life = RUN_UNSEEN,
 			      .named_ms = r->now_ms,
 			      .clear_ms = r->now_ms,
-			      .doubt_ms = NO_DOUBT };
+			      .check_due_ms = NO_CHECK_DUE };
 	return ERR_OK;
 }
 
-static void forget(struct roster *r, uint32_t slot)
+static void remove_run(struct roster *r, uint32_t slot)
 {
 	struct run *run = run_at(r, slot);
 
@@ -122,8 +134,8 @@ static void forget(struct roster *r, uint32_t slot)
 	slab_give(&r->runs, slot);
 }
 
-static void show(const struct run *run, enum member_state state,
-		 roster_taker *take, void *ctx)
+static void report_member(const struct run *run, enum member_state state,
+			  roster_taker *take, void *ctx)
 {
 	struct member_record m = { .id = run->id, .state = state };
 
@@ -140,7 +152,8 @@ size_t roster_each(const struct roster *r, roster_taker *take, void *ctx)
 		if (run_at(r, slot)->life != RUN_LIVE)
 			continue;
 		if (take != NULL)
-			show(run_at(r, slot), MEMBER_LISTED, take, ctx);
+			report_member(run_at(r, slot), MEMBER_LISTED, take,
+				      ctx);
 		n++;
 	}
 	return n;
@@ -150,25 +163,26 @@ size_t roster_each(const struct roster *r, roster_taker *take, void *ctx)
 
 /* Schedules a dial to check the run. The result of a dial that is already in
  * flight will be ignored, because it may be outdated. */
-static void doubt(struct roster *r, struct run *run)
+static void schedule_liveness_check(struct roster *r, struct run *run)
 {
-	run->doubt_ms = r->now_ms;
+	run->check_due_ms = r->now_ms;
 	run->quiet = r->quiet;
 }
 
-static void die(struct roster *r, struct run *run, enum member_state how)
+static void mark_run_dead(struct roster *r, struct run *run,
+			  enum member_state how)
 {
 	if (run->life == RUN_LIVE && (!r->quiet || r->host.current))
-		show(run, how, r->host.changed, r->host.ctx);
+		report_member(run, how, r->host.changed, r->host.ctx);
 	run->life = RUN_DEAD;
 	run->named_ms = r->now_ms;
 	if (run->dialing)
-		doubt(r, run);
+		schedule_liveness_check(r, run);
 }
 
-/* Merges the entry without an incarnation, which old seeds list, into the run
- * that was found at its address. */
-static void absorb(struct run *run, struct run *bare)
+/* Merges `bare`, an entry with only an address from an old seed, into the run
+ * that was found at that address. */
+static void merge_address_only_entry(struct run *run, struct run *bare)
 {
 	run->listed |= bare->listed;
 	bare->listed = bare->missing = 0;
@@ -177,28 +191,29 @@ static void absorb(struct run *run, struct run *bare)
 	bare->life = RUN_UNSEEN;
 }
 
-static void join(struct roster *r, struct run *run)
+static void mark_run_alive(struct roster *r, struct run *run)
 {
-	struct run *other = find(r, &run->id.addr, BY_INCARNATION, 0);
+	struct run *other = find_run(r, &run->id.addr, BY_INCARNATION, 0);
 
 	if (other != NULL && other != run)
-		absorb(run, other);
+		merge_address_only_entry(run, other);
 	if (run->life == RUN_LIVE)
 		return;
-	other = find(r, &run->id.addr, BY_LIFE, RUN_LIVE);
+	other = find_run(r, &run->id.addr, BY_LIFE, RUN_LIVE);
 	if (other != NULL)
-		die(r, other, MEMBER_DEAD);
+		mark_run_dead(r, other, MEMBER_DEAD);
 	run->life = RUN_LIVE;
 	if (run->dialing)
-		doubt(r, run);
+		schedule_liveness_check(r, run);
 	if (!r->quiet || r->host.current)
-		show(run, MEMBER_LISTED, r->host.changed, r->host.ctx);
+		report_member(run, MEMBER_LISTED, r->host.changed, r->host.ctx);
 }
 
 /* --- reports of the seeds ---------------------------------------------- */
 
-/* Notes that the seed lists the run. Returns whether that is new. */
-static bool note_listed(struct run *run, uint64_t seed)
+/* Records that the seed lists the run. Returns false if that was already
+ * known. */
+static bool mark_listed_by_seed(struct run *run, uint64_t seed)
 {
 	bool news = (run->listed & seed) == 0;
 
@@ -211,27 +226,27 @@ static bool note_listed(struct run *run, uint64_t seed)
 /* Handles a run that a seed lists. If the run is dead or older than the live
  * one, the seed may be out of date, so it is dialed first. A dead run that this
  * seed had dropped has registered again, and needs no dial. */
-static void on_listed(struct roster *r, struct run *run, uint64_t seed)
+static void on_listed_by_seed(struct roster *r, struct run *run, uint64_t seed)
 {
 	bool is_back = (run->dropped & seed) != 0;
 	const struct run *live;
 
-	if (!note_listed(run, seed) || run->life == RUN_LIVE)
+	if (!mark_listed_by_seed(run, seed) || run->life == RUN_LIVE)
 		return;
-	live = find(r, &run->id.addr, BY_LIFE, RUN_LIVE);
+	live = find_run(r, &run->id.addr, BY_LIFE, RUN_LIVE);
 	if ((run->life == RUN_DEAD && !is_back) ||
 	    (live != NULL && live->id.incarnation > run->id.incarnation))
-		doubt(r, run);
+		schedule_liveness_check(r, run);
 	else
-		join(r, run);
+		mark_run_alive(r, run);
 }
 
 /* Handles a run that a seed no longer lists. A live run dies at once if it
  * left, or if no other seed lists it; otherwise it is dialed. An old seed's
  * list is not proof, because it also omits peers that the seed is only
  * checking. */
-static void on_dropped(struct roster *r, struct run *run, uint64_t seed,
-		       enum member_state how)
+static void on_dropped_by_seed(struct roster *r, struct run *run, uint64_t seed,
+			       enum member_state how)
 {
 	bool was_last = run->listed == seed && (r->old & seed) == 0;
 
@@ -239,12 +254,12 @@ static void on_dropped(struct roster *r, struct run *run, uint64_t seed,
 	run->missing &= ~seed;
 	run->dropped |= seed;
 	if (was_last || how == MEMBER_LEFT || run->life != RUN_LIVE)
-		die(r, run, how);
+		mark_run_dead(r, run, how);
 	else
-		doubt(r, run);
+		schedule_liveness_check(r, run);
 }
 
-static enum err keep_about(struct run *run, const char *about)
+static enum err store_name_and_tags(struct run *run, const char *about)
 {
 	if (run->about != NULL || about[0] == '\0')
 		return ERR_OK;
@@ -256,46 +271,48 @@ enum err roster_take_record(struct roster *r, uint64_t seed,
 			    const struct member_record *m)
 {
 	struct run *run, *bare;
-	enum err e = find_or_add(r, &m->id, &run);
+	enum err e = find_or_add_run(r, &m->id, &run);
 
 	if (e == ERR_OK)
-		e = keep_about(run, m->about);
+		e = store_name_and_tags(run, m->about);
 	if (e != ERR_OK || m->state == MEMBER_PASSED)
 		return e;
 	if (m->state == MEMBER_LISTED) {
-		on_listed(r, run, seed);
+		on_listed_by_seed(r, run, seed);
 		return ERR_OK;
 	}
 	if (m->state != MEMBER_REPORTED)
-		on_dropped(r, run, seed, m->state);
+		on_dropped_by_seed(r, run, seed, m->state);
 	else if (run->life != RUN_DEAD && !run->dialing)
-		doubt(r, run);
-	bare = find(r, &m->id.addr, BY_INCARNATION, 0);
+		schedule_liveness_check(r, run);
+	bare = find_run(r, &m->id.addr, BY_INCARNATION, 0);
 	if (bare != NULL)
-		doubt(r, bare);
+		schedule_liveness_check(r, bare);
 	return ERR_OK;
 }
 
 enum err roster_take_address(struct roster *r, uint64_t seed,
 			     const struct addr *a)
 {
-	struct run *run = find(r, a, BY_LIFE, RUN_LIVE);
+	struct run *run = find_run(r, a, BY_LIFE, RUN_LIVE);
 	enum err e = ERR_OK;
 
 	if (run == NULL)
-		run = find(r, a, BY_SEED, seed);
+		run = find_run(r, a, BY_SEED, seed);
 	if (run == NULL)
-		e = find_or_add(r, &(struct identity){ .addr = *a }, &run);
-	if (e != ERR_OK || !note_listed(run, seed) || run->life == RUN_LIVE)
+		e = find_or_add_run(r, &(struct identity){ .addr = *a }, &run);
+	if (e != ERR_OK || !mark_listed_by_seed(run, seed) ||
+	    run->life == RUN_LIVE)
 		return e;
-	if (r->quiet && find(r, a, BY_LIFE, RUN_DEAD) == NULL) {
-		join(r, run);
+	if (r->quiet && find_run(r, a, BY_LIFE, RUN_DEAD) == NULL) {
+		mark_run_alive(r, run);
 		return ERR_OK;
 	}
-	doubt(r, run);
-	/* Newer seeds may name the run. */
+	schedule_liveness_check(r, run);
+	/* Delay the dial, because a newer seed may soon supply the full
+	 * identity. */
 	if (!r->quiet && (r->up & ~r->old) != 0)
-		run->doubt_ms += ROSTER_OLD_POLL_MS;
+		run->check_due_ms += ROSTER_OLD_POLL_MS;
 	return ERR_OK;
 }
 
@@ -309,7 +326,8 @@ void roster_list_ends(struct roster *r, uint64_t seed)
 {
 	for (uint32_t slot = 0; slot < r->runs.fresh; slot++)
 		if ((run_at(r, slot)->missing & seed) != 0)
-			on_dropped(r, run_at(r, slot), seed, MEMBER_DEAD);
+			on_dropped_by_seed(r, run_at(r, slot), seed,
+					   MEMBER_DEAD);
 }
 
 void roster_lists_lost(struct roster *r, uint64_t seeds)
@@ -325,20 +343,20 @@ void roster_lists_lost(struct roster *r, uint64_t seeds)
 	}
 }
 
-/* --- dials ------------------------------------------------------------- */
+/* --- checking runs by dialing them ------------------------------------- */
 
-static void dial(struct roster *r, struct run *run)
+static void start_dial(struct roster *r, struct run *run)
 {
 	if (!r->host.dial(r->host.ctx, &run->id))
 		return;
 	run->dialing = true;
-	run->doubt_ms = NO_DOUBT;
+	run->check_due_ms = NO_CHECK_DUE;
 	r->dials++;
 }
 
 /* Dials, a few at a time, the runs whose state disagrees with the reachable
  * seeds: live but unlisted, or listed but not live. */
-static void recheck(struct roster *r)
+static void dial_disputed_runs(struct roster *r)
 {
 	r->recheck_ms = r->now_ms + ROSTER_POLL_MS;
 	for (uint32_t i = 0; i < r->runs.fresh && r->dials < RECHECKS_MAX;
@@ -348,7 +366,7 @@ static void recheck(struct roster *r)
 		r->recheck_slot = (r->recheck_slot + 1) % r->runs.fresh;
 		if (run->life != SLOT_FREE && !run->dialing &&
 		    r->now_ms - run->clear_ms >= ROSTER_RECHECK_MS)
-			dial(r, run);
+			start_dial(r, run);
 	}
 }
 
@@ -366,38 +384,39 @@ void roster_tick(struct roster *r, int64_t now_ms)
 			run->named_ms = now_ms;
 		if (live == listed)
 			run->clear_ms = now_ms;
-		if ((live || listed) && run->doubt_ms <= now_ms)
-			dial(r, run);
+		if ((live || listed) && run->check_due_ms <= now_ms)
+			start_dial(r, run);
 		else if (!live && run->listed == 0 &&
 			 now_ms - run->named_ms >= ROSTER_FORGET_MS)
-			forget(r, slot);
+			remove_run(r, slot);
 	}
 	if (now_ms >= r->recheck_ms)
-		recheck(r);
+		dial_disputed_runs(r);
 }
 
-static void on_answered(struct roster *r, struct run *run,
-			const struct identity *found)
+static void on_dial_answered(struct roster *r, struct run *run,
+			     const struct identity *found)
 {
 	if (run->id.incarnation == 0 &&
 	    addr_equal(&found->addr, &run->id.addr) &&
-	    find_or_add(r, found, &run) != ERR_OK)
+	    find_or_add_run(r, found, &run) != ERR_OK)
 		return;
 	if (identity_equal(found, &run->id)) {
 		run->dropped = 0;
 		run->named_ms = r->now_ms;
-		join(r, run);
+		mark_run_alive(r, run);
 	} else {
-		/* Old seeds list the run that answered. */
+		/* Another process has the address now, so the address-only
+		 * entries of old seeds refer to that process. */
 		run->listed &= ~r->old;
-		die(r, run, MEMBER_DEAD);
+		mark_run_dead(r, run, MEMBER_DEAD);
 	}
 }
 
 /* Returns whether a seed has dropped the run, or none has listed it for
  * ROSTER_GRACE_MS. A dial's timeout alone proves nothing, because this side may
  * be cut off. */
-static bool seeds_gave_up(const struct roster *r, const struct run *run)
+static bool is_dropped_by_seeds(const struct roster *r, const struct run *run)
 {
 	return run->dropped != 0 ||
 	       r->now_ms - run->named_ms >= ROSTER_GRACE_MS;
@@ -406,26 +425,27 @@ static bool seeds_gave_up(const struct roster *r, const struct run *run)
 void roster_dialed(struct roster *r, const struct identity *id,
 		   enum roster_outcome outcome, const struct identity *found)
 {
-	struct run *run = find(r, &id->addr, BY_INCARNATION, id->incarnation);
+	struct run *run =
+		find_run(r, &id->addr, BY_INCARNATION, id->incarnation);
 
 	if (run == NULL)
 		return;
 	r->dials--;
 	run->dialing = false;
 	run->clear_ms = r->now_ms;
-	if (run->doubt_ms != NO_DOUBT) {
+	if (run->check_due_ms != NO_CHECK_DUE) {
 		if (run->life == RUN_LIVE || run->listed != 0)
-			dial(r, run);
+			start_dial(r, run);
 		return;
 	}
 	r->quiet = run->quiet;
 	run->quiet = false;
 	if (outcome == ROSTER_UNTRIED)
-		doubt(r, run);
+		schedule_liveness_check(r, run);
 	else if (outcome == ROSTER_ANSWERED)
-		on_answered(r, run, found);
-	else if (outcome == ROSTER_REFUSED || seeds_gave_up(r, run))
-		die(r, run, MEMBER_DEAD);
+		on_dial_answered(r, run, found);
+	else if (outcome == ROSTER_REFUSED || is_dropped_by_seeds(r, run))
+		mark_run_dead(r, run, MEMBER_DEAD);
 }
 
 size_t roster_dials(const struct roster *r)

@@ -1,18 +1,26 @@
-/* One list of members, merged from the lists of the seeds (docs/rules.md).
+/* The roster is one list of members, merged from the lists of all seeds
+ * (docs/rules.md, "Following the list").
  *
- * The caller puts the roster's questions to the seeds and dials the peers that
- * it names. Seeds are numbered from 0 to 63. Pure; the caller serializes
- * access.
- */
+ * The caller sends each seed the request from roster_question, and passes the
+ * reply to roster_answer. The roster first reads a seed's list in pages, and
+ * then polls for changes. Where the seeds agree, it reports joins and deaths at
+ * once. Otherwise roster_tick has the caller dial the peer, and roster_dialed
+ * decides. A silent or restarted seed alone causes no death.
+ *
+ * Seeds are numbered from 0 to 63. Pure; the caller serializes access. */
 #ifndef CORE_ROSTER_H
 #define CORE_ROSTER_H
 
 #include "wire/message.h"
 
-#define ROSTER_POLL_MS 500      /* between two questions to a seed */
-#define ROSTER_OLD_POLL_MS 1000 /* a seed without pages logs each of them */
-#define ROSTER_RECHECK_MS 10000 /* between two dials of an unclear run */
-/* A run that no seed lists has this long to register again: a default lease. */
+#define ROSTER_POLL_MS 500 /* the pause between two requests to a seed */
+/* The longer pause for an old seed without paging, which logs every request. */
+#define ROSTER_OLD_POLL_MS 1000
+/* The pause between dials of a peer whose state disagrees with the seeds'
+ * lists. */
+#define ROSTER_RECHECK_MS 10000
+/* A silent peer that no seed lists counts as dead after this time, which is the
+ * default lease. */
 #define ROSTER_GRACE_MS 180000
 #define ROSTER_FORGET_MS 600000 /* a dead run is remembered this long */
 
@@ -22,33 +30,36 @@ typedef void roster_taker(void *ctx, const struct member_record *m);
 
 struct roster_host {
 	void *ctx;
-	roster_taker *changed; /* a join or a death */
+	roster_taker *changed; /* called for each join and death */
 	/* Begins to dial; roster_dialed follows later. Returns false if it
 	 * cannot dial now. */
 	bool (*dial)(void *ctx, const struct identity *id);
-	uint64_t salt; /* random */
-	bool current;  /* the members of the first lists count as joins */
-	/* Only runs with its name or address are asked for; or NULL. Lost
-	 * changes then go unnoticed, so the roster is for one reading. */
+	uint64_t salt; /* the random key of the hash table */
+	bool current;  /* report the members found at the start as joins too */
+	/* If not NULL, the seeds are asked only for members with this name or
+	 * address. Missed changes then go unnoticed, so use such a roster for
+	 * one reading only. */
 	const struct member_record *only;
 };
 
 enum roster_outcome {
 	ROSTER_ANSWERED,
-	ROSTER_REFUSED, /* nothing listens there */
+	ROSTER_REFUSED, /* nothing listens at the peer's address */
 	ROSTER_SILENT,
-	ROSTER_UNTRIED /* a failure on this side */
+	ROSTER_UNTRIED /* a local failure has prevented the dial */
 };
 
 struct roster;
 
-struct roster *roster_new(const struct roster_host *host); /* or NULL */
+/* Returns an empty roster, or NULL when out of memory. */
+struct roster *roster_new(const struct roster_host *host);
 void roster_free(struct roster *r);
 
 struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed);
-/* Takes the answer to that question. *pause_ms: until the next one; 0 while the
- * seed has more to say. ERR_SYNTAX, ERR_NOMEM, ERR_FULL; ERR_TOO_LONG: a seed
- * without pages has more peers than fit in one answer. */
+/* Processes a seed's answer to roster_question. Sets *pause_ms to the time
+ * until the next request; 0 if the seed has more to send. Fails with
+ * ERR_SYNTAX, ERR_NOMEM or ERR_FULL, or with ERR_TOO_LONG if the list of a seed
+ * without paging does not fit in one answer. */
 enum err MUST_CHECK roster_answer(struct roster *r, unsigned seed,
 				  const struct msg_peer_list *list,
 				  int64_t now_ms, int64_t *pause_ms);
@@ -60,10 +71,12 @@ void roster_forget_seeds(struct roster *r);
 
 /* Begins the dials that are due, and forgets old deaths. O(runs). */
 void roster_tick(struct roster *r, int64_t now_ms);
-/* Takes the result of a dial. `found` is the run that answered, if any. */
+/* Reports the result of a dial. `found` is the identity that answered, if
+ * any. */
 void roster_dialed(struct roster *r, const struct identity *id,
 		   enum roster_outcome outcome, const struct identity *found);
-size_t roster_dials(const struct roster *r); /* under way */
+/* Returns the number of dials in progress. */
+size_t roster_dials(const struct roster *r);
 
 /* Calls `take` (may be NULL) for each live member, and returns their number. */
 size_t roster_each(const struct roster *r, roster_taker *take, void *ctx);

@@ -1,6 +1,5 @@
-/* Shared by roster.c, which decides whether a run lives, and roster_read.c,
- * which keeps the place in each seed's list. A set of seeds has a bit for each.
- */
+/* Shared by roster.c, which decides which peers are alive, and roster_read.c,
+ * which reads the seeds' lists. Sets of seeds are bit masks. */
 #ifndef CORE_ROSTER_IMPL_H
 #define CORE_ROSTER_IMPL_H
 
@@ -11,42 +10,49 @@
 
 enum read_phase {
 	READ_PAGES,
-	READ_HISTORY, /* older changes: deaths that other seeds may have missed
-		       */
+	/* Reading the seed's past changes, for deaths that other seeds may have
+	 * missed. */
+	READ_HISTORY,
 	READ_NEWS
 };
 
-struct bookmark {
+/* How far one seed's list has been read. */
+struct list_position {
 	enum read_phase phase;
 	uint32_t after;
-	uint64_t incarnation; /* of the seed */
+	/* The seed's own, which changes when it restarts. */
+	uint64_t incarnation;
 	uint64_t since;
-	uint64_t covered; /* changes that had happened at the first page */
+	uint64_t covered; /* the seed's count of changes at the first page */
 };
 
 struct roster {
 	struct roster_host host;
 	struct slab runs;
 	struct index by_addr;
-	struct bookmark bookmarks[CONFIG_SEEDS_MAX];
-	uint64_t tried; /* seeds whose first reading has ended or failed */
+	struct list_position positions[CONFIG_SEEDS_MAX];
+	uint64_t tried; /* the seeds whose list was read once, or failed */
 	uint64_t up;    /* seeds whose list is known and current */
-	uint64_t old;   /* seeds without pages */
-	bool begun;     /* a list has been read whole */
-	bool quiet;     /* reading a first list: report no joins or deaths */
+	uint64_t old;   /* the seeds of old releases, which have no paging */
+	bool begun;     /* at least one seed's list was read completely */
+	/* A seed's first list is being read, so joins and deaths are reported
+	 * only with host.current. */
+	bool quiet;
 	int64_t now_ms;
 	size_t dials;
-	int64_t recheck_ms;    /* no routine dials before this */
-	uint32_t recheck_slot; /* the next run that they consider */
+	int64_t recheck_ms; /* when the next routine dials are due */
+	/* The slot at which the routine dials continue. */
+	uint32_t recheck_slot;
 };
 
-/* ERR_NOMEM, ERR_FULL. */
+/* Applies one entry of a seed's list or changes; `seed` is that seed's bit.
+ * Fails with ERR_NOMEM or ERR_FULL. */
 enum err MUST_CHECK roster_take_record(struct roster *r, uint64_t seed,
 				       const struct member_record *m);
 enum err MUST_CHECK roster_take_address(struct roster *r, uint64_t seed,
 					const struct addr *a);
-/* Enclose the reading of a seed's whole list. Runs that the seed no longer
- * names count as dropped. */
+/* Call these before and after reading a seed's whole list. Runs that the seed
+ * no longer lists then count as dropped. */
 void roster_list_begins(struct roster *r, uint64_t seed);
 void roster_list_ends(struct roster *r, uint64_t seed);
 /* Forgets the lists of these seeds, without declaring their runs dead. */

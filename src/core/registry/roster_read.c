@@ -3,14 +3,14 @@
 
 #include <string.h>
 
-static uint64_t bit_of(unsigned seed)
+static uint64_t seed_mask(unsigned seed)
 {
 	return UINT64_C(1) << seed;
 }
 
 struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed)
 {
-	const struct bookmark *b = &r->bookmarks[seed];
+	const struct list_position *b = &r->positions[seed];
 	const struct member_record *only = r->host.only;
 	struct msg_get_peer_list q = { .want = WANT_LIST_MAX,
 				       .has_after = b->phase == READ_PAGES,
@@ -25,11 +25,12 @@ struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed)
 	return q;
 }
 
-static void end_list(struct roster *r, uint64_t seed)
+static void finish_seed_list(struct roster *r, uint64_t seed)
 {
 	roster_list_ends(r, seed);
-	/* If no seed answered at the start, the next list of each other seed
-	 * still counts as its first. */
+	/* The first complete list follows a failed attempt. Reset `tried`, so
+	 * that the other seeds' next lists also count as initial state and not
+	 * as joins. */
 	if (!r->begun && (r->tried & seed) != 0)
 		r->tried = 0;
 	r->tried |= seed;
@@ -37,21 +38,21 @@ static void end_list(struct roster *r, uint64_t seed)
 	r->begun = true;
 }
 
-/* Reads the list of a seed without pages. Such a seed does not report a
- * restart, so any gap in its answers counts as one. An overlong list comes as a
- * random sample, from which no change can be inferred. */
-static enum err read_sample(struct roster *r, unsigned seed,
-			    const struct msg_peer_list *list)
+/* Reads the list of an old seed without paging. Such a seed does not report a
+ * restart, so one is assumed after any failed request. An overlong list comes
+ * as a random sample, from which no change can be inferred. */
+static enum err read_unpaged_list(struct roster *r, unsigned seed,
+				  const struct msg_peer_list *list)
 {
 	bool whole =
 		list->peers.n < WANT_LIST_MAX || list->count <= WANT_LIST_MAX;
-	uint64_t bit = bit_of(seed);
+	uint64_t bit = seed_mask(seed);
 	enum err e = ERR_OK;
 
 	if ((r->up & r->old & bit) == 0)
 		roster_lists_lost(r, bit);
 	r->old |= bit;
-	r->bookmarks[seed] = (struct bookmark){ 0 };
+	r->positions[seed] = (struct list_position){ 0 };
 	if (!whole && !r->quiet)
 		return ERR_TOO_LONG;
 	roster_list_begins(r, bit);
@@ -60,7 +61,7 @@ static enum err read_sample(struct roster *r, unsigned seed,
 	if (e == ERR_OK && !whole)
 		e = ERR_TOO_LONG;
 	if (e == ERR_OK)
-		end_list(r, bit);
+		finish_seed_list(r, bit);
 	return e;
 }
 
@@ -70,21 +71,21 @@ static enum err read_records(struct roster *r, unsigned seed,
 	enum err e = ERR_OK;
 
 	for (size_t i = 0; i < members->n && e == ERR_OK; i++)
-		e = roster_take_record(r, bit_of(seed), &members->v[i]);
+		e = roster_take_record(r, seed_mask(seed), &members->v[i]);
 	return e;
 }
 
 static enum err read_page(struct roster *r, unsigned seed,
 			  const struct msg_peer_list *list)
 {
-	struct bookmark *b = &r->bookmarks[seed];
+	struct list_position *b = &r->positions[seed];
 	enum err e;
 
 	if (list->next != 0 &&
 	    (list->next <= b->after || list->members.n < MEMBERS_MAX))
 		return ERR_SYNTAX;
 	if (b->after == 0) {
-		roster_list_begins(r, bit_of(seed));
+		roster_list_begins(r, seed_mask(seed));
 		b->covered = list->changes;
 	}
 	e = read_records(r, seed, &list->members);
@@ -100,7 +101,7 @@ static enum err read_changes(struct roster *r, unsigned seed,
 			     const struct msg_peer_list *list,
 			     int64_t *pause_ms)
 {
-	struct bookmark *b = &r->bookmarks[seed];
+	struct list_position *b = &r->positions[seed];
 	uint64_t from;
 	enum err e;
 
@@ -108,7 +109,9 @@ static enum err read_changes(struct roster *r, unsigned seed,
 		return ERR_SYNTAX;
 	from = list->changes - list->members.n;
 	if (r->host.only == NULL && from > b->since && from > b->covered) {
-		b->phase = READ_PAGES; /* some are lost */
+		/* The seed has overwritten unread changes, so read its whole
+		 * list again. */
+		b->phase = READ_PAGES;
 		return ERR_OK;
 	}
 	e = read_records(r, seed, &list->members);
@@ -118,9 +121,9 @@ static enum err read_changes(struct roster *r, unsigned seed,
 	if (list->members.n == MEMBERS_MAX)
 		return ERR_OK;
 	if (b->phase == READ_HISTORY)
-		end_list(r, bit_of(seed));
+		finish_seed_list(r, seed_mask(seed));
 	b->phase = READ_NEWS;
-	r->up |= bit_of(seed);
+	r->up |= seed_mask(seed);
 	*pause_ms = ROSTER_POLL_MS;
 	return ERR_OK;
 }
@@ -129,17 +132,17 @@ enum err roster_answer(struct roster *r, unsigned seed,
 		       const struct msg_peer_list *list, int64_t now_ms,
 		       int64_t *pause_ms)
 {
-	struct bookmark *b = &r->bookmarks[seed];
+	struct list_position *b = &r->positions[seed];
 	bool first_page = b->phase == READ_PAGES && b->after == 0;
 
 	r->now_ms = now_ms;
-	r->quiet = !r->begun || (r->tried & bit_of(seed)) == 0;
+	r->quiet = !r->begun || (r->tried & seed_mask(seed)) == 0;
 	*pause_ms = list->has_members ? 0 : ROSTER_OLD_POLL_MS;
 	if (!list->has_members)
-		return read_sample(r, seed, list);
+		return read_unpaged_list(r, seed, list);
 	if (list->incarnation != b->incarnation) {
-		roster_lists_lost(r, bit_of(seed));
-		*b = (struct bookmark){ .incarnation = list->incarnation };
+		roster_lists_lost(r, seed_mask(seed));
+		*b = (struct list_position){ .incarnation = list->incarnation };
 		if (!first_page)
 			return ERR_OK;
 	}
@@ -149,13 +152,13 @@ enum err roster_answer(struct roster *r, unsigned seed,
 
 void roster_no_answer(struct roster *r, unsigned seed)
 {
-	r->tried |= bit_of(seed);
-	r->up &= ~bit_of(seed);
+	r->tried |= seed_mask(seed);
+	r->up &= ~seed_mask(seed);
 }
 
 void roster_forget_seeds(struct roster *r)
 {
 	roster_lists_lost(r, UINT64_MAX);
-	memset(r->bookmarks, 0, sizeof r->bookmarks);
+	memset(r->positions, 0, sizeof r->positions);
 	r->tried = r->begun ? UINT64_MAX : 0;
 }

@@ -35,8 +35,8 @@ void downtimes_add(struct downtimes *d, struct downtime next)
 
 void downtimes_refute(struct downtimes *d, int64_t ms)
 {
-	/* Newest first: each period absorbs as much of the step as it has not
-	 * had refuted yet, and passes the rest to the one before. */
+	/* Spread the clock correction over the periods, newest first. No
+	 * period's refuted_ms may exceed its length. */
 	for (size_t i = d->n; i-- > 0 && ms > 0;) {
 		struct downtime *p = &d->v[i];
 		int64_t left = p->to_ms - p->from_ms - p->refuted_ms;
@@ -60,7 +60,8 @@ int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
 
 int64_t downtimes_rewind(const struct downtimes *d, int64_t ms)
 {
-	/* Newest first, because each step back may reach an earlier period. */
+	/* Go through the periods newest first, because each subtraction may
+	 * move `ms` before the end of an earlier one. */
 	for (size_t i = d->n; i-- > 0 && d->v[i].to_ms > ms;)
 		ms -= d->v[i].refuted_ms;
 	return ms;

@@ -19,7 +19,9 @@
 
 struct downtime {
 	int64_t from_ms, to_ms;
-	int64_t refuted_ms; /* how much of it a clock correction undid */
+	/* How much of the period never happened, as a later correction of the
+	 * clock has shown. */
+	int64_t refuted_ms;
 };
 
 struct downtimes {
@@ -29,16 +31,16 @@ struct downtimes {
 
 /* Appends a period. A full list first merges its two closest periods. */
 void downtimes_add(struct downtimes *d, struct downtime next);
-/* Notes that the wall clock was set back by ms, and marks that much of the
- * latest periods as refuted. */
+/* Notes that the wall clock was set back by `ms`, which shows that this much of
+ * the latest downtimes never happened. */
 void downtimes_refute(struct downtimes *d, int64_t ms);
 /* Returns the time since then_ms without the downtimes, which is the time that
  * has certainly passed. It is at least 0. */
 int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
 		      int64_t now_ms);
 /* Converts a time of the form "now minus a real duration" to the node's clock.
- * That clock includes the refuted time, which never passed, so the result is
- * earlier by the refuted time in between. */
+ * That clock includes downtime that never happened (refuted_ms), so the result
+ * is earlier by any such time in between. */
 int64_t downtimes_rewind(const struct downtimes *d, int64_t ms);
 
 #endif

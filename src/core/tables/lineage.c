@@ -4,15 +4,17 @@
 
 #include "base/crypto.h"
 
-#define STEPS_MAX 1024 /* a run with more successors is placed too late */
+/* Bounds the search of an insertion. A run that is older than this many others
+ * is inserted out of order. */
+#define STEPS_MAX 1024
 
-static void add_latest(struct lineage *l, struct kin *k, unsigned hash)
+static void add_to_hash_table(struct lineage *l, struct kin *k, unsigned hash)
 {
 	HASH_ADD_KEYPTR_BYHASHVALUE(hh, l->latest, &k->run->addr,
 				    sizeof k->run->addr, hash, k);
 }
 
-static void remove_latest(struct lineage *l, struct kin *k)
+static void remove_from_hash_table(struct lineage *l, struct kin *k)
 {
 	if (k != NULL && k->hh.tbl != NULL) {
 		HASH_DELETE(hh, l->latest, k);
@@ -39,10 +41,10 @@ bool lineage_add(struct lineage *l, struct kin *k, const struct identity *run,
 	if (k->later != NULL) {
 		k->later->earlier = k;
 	} else {
-		add_latest(l, k, hash);
+		add_to_hash_table(l, k, hash);
 		if (k->hh.tbl == NULL)
 			return false;
-		remove_latest(l, at);
+		remove_from_hash_table(l, at);
 	}
 	k->earlier = at;
 	if (at != NULL)
@@ -59,6 +61,6 @@ void lineage_remove(struct lineage *l, struct kin *k)
 	if (k->later != NULL)
 		k->later->earlier = k->earlier;
 	if (k->hh.tbl != NULL && k->earlier != NULL)
-		add_latest(l, k->earlier, k->hh.hashv);
-	remove_latest(l, k);
+		add_to_hash_table(l, k->earlier, k->hh.hashv);
+	remove_from_hash_table(l, k);
 }

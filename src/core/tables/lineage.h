@@ -1,5 +1,6 @@
-/* Links the runs at each address by incarnation. A run embeds a struct kin.
- * Pure; zero-initialize both structs. */
+/* Keeps the runs (process lifetimes) at each address in a list, sorted by start
+ * time. Each run embeds a struct kin as its list node. Pure; zero-initialize
+ * both structs. */
 #ifndef CORE_LINEAGE_H
 #define CORE_LINEAGE_H
 
@@ -10,18 +11,20 @@
 struct kin {
 	const struct identity *run;
 	struct kin *earlier, *later;
-	UT_hash_handle hh; /* only the latest at an address is in the table */
+	/* Only the latest run at each address is in the hash table. */
+	UT_hash_handle hh;
 };
 
 struct lineage {
 	struct kin *latest;
 };
 
-/* *run must stay valid. secret: random, and the same in all calls. Returns
- * false when out of memory. */
+/* Inserts k among the runs at its address. *run must stay valid. `secret` is
+ * the random hash key, and must be the same in all calls. Returns false when
+ * out of memory. */
 bool lineage_add(struct lineage *l, struct kin *k, const struct identity *run,
 		 uint64_t secret);
-/* Also accepts a kin that was never added. */
+/* Unlinks k. Does nothing for a zeroed node that was never added. */
 void lineage_remove(struct lineage *l, struct kin *k);
 
 #endif

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-/* Returns the index of the first with that name or address, or l->n. */
-static size_t find(const struct machine_list *l, const char *name,
-		   const struct addr *a)
+/* Returns the index of the first machine with that name or address, or l->n. */
+static size_t find_by_name_or_address(const struct machine_list *l,
+				      const char *name, const struct addr *a)
 {
 	size_t i = 0;
 
@@ -23,7 +23,7 @@ static void remove_at(struct machine_list *l, size_t i)
 bool machine_list_has(const struct machine_list *l, const char *name,
 		      const struct addr *a)
 {
-	return find(l, name, a) < l->n;
+	return find_by_name_or_address(l, name, a) < l->n;
 }
 
 bool machine_list_move(struct machine_list *l, const char *name,
@@ -31,7 +31,7 @@ bool machine_list_move(struct machine_list *l, const char *name,
 {
 	size_t before = l->n;
 
-	for (size_t i; (i = find(l, name, a)) < l->n;) {
+	for (size_t i; (i = find_by_name_or_address(l, name, a)) < l->n;) {
 		machine_list_put(to, &l->v[i]);
 		remove_at(l, i);
 	}
@@ -40,7 +40,8 @@ bool machine_list_move(struct machine_list *l, const char *name,
 
 void machine_list_merge(struct machine_list *l, const struct member_record *m)
 {
-	if (l->n == MACHINES_MAX || find(l, m->about, &m->id.addr) < l->n)
+	if (l->n == MACHINES_MAX ||
+	    find_by_name_or_address(l, m->about, &m->id.addr) < l->n)
 		return;
 	l->v[l->n++] = *m;
 	l->changes++;
@@ -48,7 +49,8 @@ void machine_list_merge(struct machine_list *l, const struct member_record *m)
 
 void machine_list_put(struct machine_list *l, const struct member_record *m)
 {
-	for (size_t i; (i = find(l, m->about, &m->id.addr)) < l->n;)
+	for (size_t i;
+	     (i = find_by_name_or_address(l, m->about, &m->id.addr)) < l->n;)
 		remove_at(l, i);
 	if (l->n == MACHINES_MAX)
 		remove_at(l, 0);

@@ -16,16 +16,17 @@ struct machine_list {
 	uint64_t changes;
 };
 
-/* Adds a machine that has just registered. It replaces those with its name or
- * address; in a full list, the oldest. */
+/* Adds a machine that has just registered, replacing any entry with its name or
+ * address. A full list drops its oldest entry. */
 void machine_list_put(struct machine_list *l, const struct member_record *m);
-/* Adds a machine from another list, unless it would replace one. */
+/* Adds a machine, unless the list is full or already has its name or
+ * address. */
 void machine_list_merge(struct machine_list *l, const struct member_record *m);
-/* Moves those with that name or address to another list. Returns whether there
- * was one. */
+/* Moves the machines with that name or address to the list `to`. Returns
+ * whether there were any. */
 bool machine_list_move(struct machine_list *l, const char *name,
 		       const struct addr *a, struct machine_list *to);
-/* Returns whether one has that name or address. */
+/* Returns whether a machine in the list has that name or address. */
 bool machine_list_has(const struct machine_list *l, const char *name,
 		      const struct addr *a);
 

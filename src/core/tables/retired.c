@@ -18,7 +18,8 @@ void retired_free(struct retired *t)
 	t->young = t->old = NULL;
 }
 
-static uint64_t key_of(const struct retired *t, const struct identity *id)
+static uint64_t hash_identity(const struct retired *t,
+			      const struct identity *id)
 {
 	uint64_t key = hash_keyed(t->secret, id, IDENTITY_BYTES);
 
@@ -26,7 +27,7 @@ static uint64_t key_of(const struct retired *t, const struct identity *id)
 }
 
 /* Returns the key's cell, or the free cell for it (linear probing). */
-static struct retired_cell *find(struct retired_cell *table, uint64_t key)
+static struct retired_cell *find_cell(struct retired_cell *table, uint64_t key)
 {
 	uint32_t i = (uint32_t)key % RETIRED_CELLS;
 
@@ -35,7 +36,7 @@ static struct retired_cell *find(struct retired_cell *table, uint64_t key)
 	return &table[i];
 }
 
-static bool make_room(struct retired *t)
+static bool rotate_tables_if_full(struct retired *t)
 {
 	if (t->young != NULL && t->count < FULL)
 		return true;
@@ -51,12 +52,12 @@ static bool make_room(struct retired *t)
 void retired_add(struct retired *t, const struct identity *id, uint64_t last,
 		 bool unsigned_taken)
 {
-	uint64_t key = key_of(t, id);
+	uint64_t key = hash_identity(t, id);
 	struct retired_cell *c;
 
-	if (last == 0 || !make_room(t))
+	if (last == 0 || !rotate_tables_if_full(t))
 		return;
-	c = find(t->young, key);
+	c = find_cell(t->young, key);
 	t->count += c->run == 0;
 	*c = (struct retired_cell){ key, last << 1 | unsigned_taken };
 }
@@ -68,11 +69,11 @@ uint64_t retired_last(const struct retired *t, const struct identity *id,
 
 	if (t->young == NULL && t->old == NULL)
 		return 0;
-	key = key_of(t, id);
+	key = hash_identity(t, id);
 	if (t->young != NULL)
-		found = find(t->young, key)->last_and_sign;
+		found = find_cell(t->young, key)->last_and_sign;
 	if (found == 0 && t->old != NULL)
-		found = find(t->old, key)->last_and_sign;
+		found = find_cell(t->old, key)->last_and_sign;
 	*unsigned_taken = (found & 1) != 0;
 	return found >> 1;
 }

@@ -13,16 +13,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RETIRED_CELLS 524288 /* per table; it is full at three quarters */
+/* The cells of each hash table. A table counts as full at three quarters. */
+#define RETIRED_CELLS 524288
 
 struct retired_cell {
-	uint64_t run; /* 0: free */
+	uint64_t run; /* the hash of the run's identity; 0 in a free cell */
 	uint64_t last_and_sign;
 };
 
 struct retired {
-	struct retired_cell *young, *old; /* NULL until needed */
-	uint32_t count;                   /* used cells of `young` */
+	/* The current and the previous hash table; each is NULL until
+	 * needed. */
+	struct retired_cell *young, *old;
+	uint32_t count; /* used cells of `young` */
 	uint64_t secret;
 };
 

@@ -17,21 +17,24 @@
 
 struct share {
 	char name[SHARE_NAME_MAX];
-	unsigned percent; /* 0: none has over half */
-	/* Private: */
+	unsigned percent; /* the share of `name`; 0 if nothing has over half */
+	/* The state of the majority vote, private to shares.c. */
 	char candidate[SHARE_NAME_MAX];
 	uint64_t lead, bytes;
 };
 
-/* Zero-initialize it. */
+/* The writer and the key pattern that use over half of the bytes.
+ * Zero-initialize it. */
 struct shares {
 	struct share writer, keys;
-	/* Private: */
-	unsigned pass; /* even ones find candidates, and odd ones count them */
+	/* The remaining fields are private to shares.c. */
+	/* Even passes choose candidates, and odd passes count their bytes. */
+	unsigned pass;
 	uint64_t bytes;
 };
 
-/* The key may be empty. */
+/* Counts an item of `bytes` toward its writer and its key, which may be
+ * empty. */
 void shares_add(struct shares *s, struct plain_text writer,
 		struct plain_text key, uint64_t bytes);
 /* Returns whether another pass is needed. */

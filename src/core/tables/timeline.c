@@ -35,7 +35,7 @@ struct stamp timeline_at(const struct timeline *t, uint64_t seq)
 
 /* Drops the stamp whose loss costs the least precision: the one whose two
  * adjacent stamps are closest in time, relative to their age. */
-static void thin(struct timeline *t)
+static void drop_least_useful_stamp(struct timeline *t)
 {
 	int64_t newest_ms = timeline_head(t).ms;
 	size_t victim = 0;
@@ -57,14 +57,14 @@ static void thin(struct timeline *t)
 
 /* Makes room for one more stamp. The capacity grows to 1, 4 and STAMPS_MAX + 1;
  * without memory, a stamp is dropped instead. */
-static bool reserve(struct timeline *t, uint64_t seq)
+static bool make_room_for_stamp(struct timeline *t, uint64_t seq)
 {
 	uint8_t cap = t->cap < 4 ? (uint8_t)(3 * t->cap + 1) : STAMPS_MAX + 1;
 
 	if (t->n < t->cap || ARRAY_RESIZE(t->v, t->cap, cap))
 		return true;
 	if (t->n > 1 || (t->n == 1 && seq >= t->v[0].seq))
-		thin(t);
+		drop_least_useful_stamp(t);
 	return t->n < t->cap;
 }
 
@@ -72,10 +72,11 @@ void timeline_add(struct timeline *t, struct stamp m)
 {
 	size_t first, end;
 
-	if (timeline_before(t, m.ms + 1) >= m.seq || !reserve(t, m.seq))
+	if (timeline_before(t, m.ms + 1) >= m.seq ||
+	    !make_room_for_stamp(t, m.seq))
 		return;
-	/* Replace the stamps that it makes redundant: those that are no earlier
-	 * and have no higher seq. */
+	/* The new stamp replaces those that it makes redundant: stamps with no
+	 * earlier time and no higher seq. */
 	for (first = t->n; first > 0 && t->v[first - 1].ms >= m.ms;)
 		first--;
 	for (end = first; end < t->n && t->v[end].seq <= m.seq;)
@@ -84,5 +85,5 @@ void timeline_add(struct timeline *t, struct stamp m)
 	t->v[first] = m;
 	t->n = (uint8_t)(t->n - (end - first) + 1);
 	if (t->n > STAMPS_MAX)
-		thin(t);
+		drop_least_useful_stamp(t);
 }

@@ -16,15 +16,16 @@ struct timeline {
 };
 
 void timeline_free(struct timeline *t);
-/* Adds a stamp. When out of memory it drops an older stamp, or else this
- * one. */
+/* Records that all messages up to m.seq existed at m.ms. When out of memory, it
+ * drops an older stamp, or else the new one. */
 void timeline_add(struct timeline *t, struct stamp m);
 /* Returns the stamp with the highest seq, or one with seq 0 if there is
  * none. */
 struct stamp timeline_head(const struct timeline *t);
 /* Returns the highest seq known to be published before that time, or 0. */
 uint64_t timeline_before(const struct timeline *t, int64_t ms);
-/* Returns the first stamp that covers the seq, or one at INT64_MAX. */
+/* Returns the first stamp at or above the seq, which bounds when that message
+ * was published. If there is none, the result's time is INT64_MAX. */
 struct stamp timeline_at(const struct timeline *t, uint64_t seq);
 
 #endif
