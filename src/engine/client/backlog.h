@@ -52,8 +52,8 @@ enum err MUST_CHECK backlog_add(struct backlog *b, const struct line *l);
 /* Adds a message whose acknowledgement no caller waits for. The daemon may send
  * it before writing it to the journal (FRAME_DEFERRED). */
 enum err MUST_CHECK backlog_defer(struct backlog *b, const struct line *l);
-/* Appends the next unsent frames to *out. To keep the order of messages, it
- * appends nothing while the outcome of an earlier connection's is unknown. */
+/* Appends the next unsent frames to *out. To keep the order, it appends nothing
+ * while messages of an earlier connection may have to be sent again. */
 void backlog_send(struct backlog *b, struct buf *out);
 /* Records the journal id of a `numbered` receipt. Call it before
  * backlog_receipt, and also if the receipt has no ranges. */

@@ -22,8 +22,8 @@ struct client_state {
 	/* The last acknowledgement came from the daemon's journal, not a
 	 * neighbor. */
 	bool queued;
-	/* Qualifies `queued`: a distant neighbor may still acknowledge the
-	 * messages. */
+	/* `queued` is set, but a neighbor on a high-latency link may still
+	 * acknowledge the messages. */
 	bool awaited;
 	bool strips_ttl; /* the connected daemon is too old for TTLs */
 	/* Sending is paused, because the daemon would strip a pending message's

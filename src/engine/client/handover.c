@@ -11,8 +11,8 @@
  * that are still on their way to it. */
 #define ASK_MS 50
 #define PATIENCE_MS 500
-/* Longer than the second that the daemon takes to confirm messages that it has
- * evicted or skipped. */
+/* The handover's usual timeout. The daemon takes a second to confirm messages
+ * that it has evicted or skipped. */
 #define EVICTED_MS 1300
 
 /* Asks the daemon whether it has the first message ranges of v. Returns how
@@ -46,9 +46,10 @@ static size_t ask_daemon_for_ranges(struct attach *a, struct range *v, size_t n)
 	return done;
 }
 
-/* Returns the deadline for the daemon's next confirmation. It is shorter if the
- * program's consumer lags, because the consumer still needs messages that the
- * daemon has evicted, so the handover should fail. */
+/* Returns the deadline for the daemon's next confirmation. While the program's
+ * consumer lags, the wait is too short for the daemon to confirm evicted
+ * messages. The member then stays, because the consumer may still need its
+ * copies. */
 static int64_t confirmation_deadline(struct member *me)
 {
 	bool lags = me->sub != NULL && !sub_is_current(me->sub);

@@ -3,8 +3,8 @@
 #include <sys/param.h>
 
 #define FALLBACK_MS 2000
-/* A timeout below this is only a status check, and must not end the daemon's
- * grace period. */
+/* The shortest grace period. A flush with a shorter timeout only polls, and
+ * must not make the member give up on the daemon's acknowledgement. */
 #define GRACE_MIN_MS 10
 #define GRACE_MAX_MS 10000
 

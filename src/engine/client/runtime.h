@@ -72,8 +72,8 @@ struct runtime {
 enum err MUST_CHECK runtime_open(struct runtime *r,
 				 const struct runtime_options *o,
 				 struct buf *why);
-/* Starts the member's threads, if the program is a member. Waits for a daemon's
- * answer end when stop_fd becomes readable; it may be -1. Call runtime_stop
+/* Starts the member's threads, if the program is a member. A readable stop_fd
+ * ends any wait for a daemon's answer; stop_fd may be -1. Call runtime_stop
  * even after an error. */
 enum err MUST_CHECK runtime_start(struct runtime *r, int stop_fd,
 				  struct buf *why);

@@ -21,7 +21,8 @@ struct mirrored {
 	 * called. */
 	enum err (*catch_up)(void *ctx);
 	uint64_t (*bytes)(void *ctx);
-	/* Reports why the file cannot be written, or NULL when it can be. */
+	/* Called with the reason why the file cannot be written, or with NULL
+	 * when it can. */
 	void (*report)(void *ctx, const char *trouble);
 	/* Optional. Called before a file of another network is renamed;
 	 * returning false prevents the rename. */
@@ -37,7 +38,7 @@ struct mirror {
 
 	bool lost_rows; /* rows were lost to damage; the caller clears this */
 	bool open;      /* the file can be written */
-	/* when to call mirror_retry if the file is not open */
+	/* When to call mirror_retry if the file is not open. */
 	int64_t retry_ms;
 	/* Only mirror.c uses the fields below. */
 	bool failing;

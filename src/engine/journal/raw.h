@@ -33,7 +33,8 @@ struct raw_scan {
 	/* raw_scan counts its reads from the disk here, and those that
 	 * failed. */
 	size_t reads, failed_reads;
-	/* failed reads of data after the last intact commit */
+	/* How many of the failed reads were of data after the last intact
+	 * commit. */
 	size_t failed_tail;
 };
 
