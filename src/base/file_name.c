@@ -26,8 +26,8 @@ const char *file_key_encode(const char *text, char out[TOPIC_MAX + 1])
 		bool escape = needs_escape(name, p) || strncmp(p, MARK, 2) == 0;
 
 		needed |= needs_escape(name, p);
-		/* Drop the '=' that closed the previous escape, so that the
-		 * escape can continue. */
+		/* Drop the '=' that closed the previous escape, if the escape
+		 * continues or the wildcard '>' may continue it. */
 		n -= in_run && (escape || *p == '>');
 		if (escape)
 			n += (size_t)snprintf(key + n, sizeof key - n,

@@ -37,8 +37,8 @@ bool typed_dash(const char *p, size_t n);
  * whitespace, or with a '#' that has whitespace on both sides. */
 void typed_value(const char *text, struct buf *out);
 /* Appends a command to `out`, cleaned up for command_split: typographic quotes
- * become ASCII quotes, and a comment outside quotes is removed. Returns a
- * warning about a likely mistake, such as shell syntax, or NULL. */
+ * around a word become ASCII quotes, and a comment outside quotes is removed.
+ * Returns a warning about a likely mistake, such as shell syntax, or NULL. */
 const char *typed_command(const char *text, struct buf *out);
 
 /* Splitting a configured command into an argv, without a shell.

@@ -9,14 +9,15 @@
 enum join_verdict {
 	JOIN_PENDING,
 	JOIN_NO_ANSWER,
-	/* The seed closed the connection, as it does if the peer has no network
-	 * key. */
+	/* The seed closed the connection, as it does if it has a network key
+	 * and the peer has none. */
 	JOIN_HUNG_UP,
 	JOIN_OTHER_KEY,
 	JOIN_OTHER_NETWORK,
 	JOIN_UNREACHABLE, /* the seed cannot call the peer back */
 	JOIN_LISTED,
-	/* The peer listens on loopback, so other machines cannot reach it. */
+	/* The peer listens on loopback, so other machines cannot reach it, even
+	 * if the seed lists it. */
 	JOIN_LOOPBACK
 };
 

@@ -106,7 +106,8 @@ struct outlook {
 	 * over. */
 	bool told;
 	bool informed; /* all neighbors have finished announcing their stores */
-	/* `informed`, and no announced message is still missing. */
+	/* All neighbors have announced their stores, and no announced message
+	 * remains to be fetched. */
 	bool current;
 };
 

@@ -95,9 +95,9 @@ static void submit_task(struct recovery *r, const struct task *task)
 		r->missed = true;
 }
 
-/* Returns whether failed attempts are still repeated. After the start, a silent
- * peer gets as much time as the verification of a reported death would give
- * it. */
+/* Returns whether failed attempts are still repeated. That ends one connect
+ * timeout plus one reply timeout after the seed's start, using the timeouts for
+ * verifying a reported death. */
 static bool may_retry(const struct recovery *r)
 {
 	const struct config_seed_role *c = &r->seed->config->seed;

@@ -35,7 +35,9 @@ struct batch {
 	/* The messages also have `signature2`, which covers the topic. */
 	bool signs_topics;
 	bool expires; /* some of the Messages may have a TTL */
-	/* The publisher may ask for delivery receipts for these messages. */
+	/* The publisher may ask for delivery receipts for these messages. Only
+	 * the batch that is being published has this flag; slice_copy drops
+	 * it. */
 	bool awaited;
 	/* The publisher's run, if the frames are Messages. */
 	struct identity run;

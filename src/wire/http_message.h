@@ -11,7 +11,8 @@
 /* The value of body_bytes without a Content-Length: the body ends when the
  * connection closes. */
 #define HTTP_MESSAGE_OPEN SIZE_MAX
-/* The status line that the library sends if a query handler fails. */
+/* The status line that the library sends if a query handler fails. The
+ * handler's program has not chosen this HTTP status. */
 #define HTTP_MESSAGE_FAILED "HTTP/1.0 500 Failed\r\n"
 
 struct http_time {
@@ -37,9 +38,9 @@ struct http_chunks {
 	bool in_chunk;
 };
 
-/* Parses an HTTP header, skipping interim (1xx) responses. Returns
- * ERR_NOT_FOUND if more input is needed, and ERR_TOO_LONG or ERR_SYNTAX for a
- * bad header. */
+/* Parses an HTTP header. Interim (1xx) responses before it are skipped, and
+ * count toward head_bytes. Returns ERR_NOT_FOUND if more input is needed, and
+ * ERR_TOO_LONG or ERR_SYNTAX for a bad header. */
 enum err MUST_CHECK http_message_parse(const char *text, size_t n,
 				       struct http_message *m);
 /* Decodes the chunked data after c->end in *b, in place. Returns ERR_OK at the

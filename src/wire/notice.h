@@ -14,8 +14,9 @@
 #define NOTICE_HEADER "seedpeer-notice 1\nserial "
 #define NOTICE_MAX (8 << 20)
 #define NOTICE_PASSES_MAX 4096
-/* How long the download of a notice may stall. It cannot be resumed, and on a
- * saturated slow uplink a TCP segment that is lost three times takes 40 s. */
+/* How long both sides let the download of a notice stall. It cannot be resumed,
+ * and on a saturated slow uplink a TCP segment that is lost three times takes
+ * 40 s. */
 #define NOTICE_GAP_MS 60000
 
 struct notice_head {

@@ -332,7 +332,8 @@ void ledger_free(struct ledger *l)
 
 /* Saves how far a run was complete before its track is freed, so that those
  * messages do not look missing if the run returns. The lowest bit of the saved
- * number says that none of them was a gap. */
+ * number says that none of them was a gap; only then do they all count as
+ * delivered. */
 static void save_evicted_progress(struct ledger *l, const struct track *t)
 {
 	uint64_t last = last_contiguous_seq(t);

@@ -5,7 +5,8 @@
 /* The window holds at most this much transfer time. Otherwise a round trip that
  * was measured under load would allow a long queue. */
 #define SPAN_MAX_MS 1500
-/* A measurement stays valid for this long, plus twice span_ms. */
+/* A measured window stays valid for this long, plus twice the transfer time
+ * that it holds. */
 #define VALID_MS 1000
 
 void line_window_note(struct line_window *w, uint32_t amount, int64_t rtt_ms,

@@ -20,7 +20,7 @@ enum read_phase {
 struct list_position {
 	enum read_phase phase;
 	uint32_t after;
-	/* The seed's own, which changes when it restarts. */
+	/* The seed's incarnation, which changes when the seed restarts. */
 	uint64_t incarnation;
 	uint64_t since;
 	uint64_t covered; /* the seed's count of changes at the first page */

@@ -3,8 +3,9 @@
  *
  * A neighbor acknowledges messages by announcing them, or by answering a ping
  * that was queued behind them. If the answer is late, another neighbor gets
- * them. sync.c does this for the current run, and resend_queue.c for messages
- * that the journal has restored.
+ * them. sync.c does this for the current run, when EV_SYNC asks for it.
+ * resend_queue.c does it for earlier runs that the journal has restored, and
+ * for the backlog of an outage.
  *
  * When no seed is reachable, the neighbors may be cut off too. A daemon with a
  * journal then moves from OUTAGE_NONE to OUTAGE_CUT_OFF, and keeps its messages

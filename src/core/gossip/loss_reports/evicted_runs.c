@@ -38,9 +38,9 @@ void evicted_runs_link_down(struct step *s, uint8_t slot)
 	m->heard_ms = MAX(m->heard_ms, s->n->links[slot].info.heard_ms);
 }
 
-/* Sends 0, for "not yet known", until this peer has evaluated its neighbors'
- * reports. The exception is the first link after an outage, because there is no
- * other neighbor to learn from. */
+/* The age of the evicted runs is sent as 0, for "not yet known", until this
+ * peer has evaluated its neighbors' reports. The exception is the first link
+ * after an outage, because there is no other neighbor to learn from. */
 void evicted_runs_say(const struct step *s, uint8_t slot, struct msg_have *m)
 {
 	int64_t gone_ms = s->n->links[slot].ages ? s->g->store.unnamed_ms

@@ -10,8 +10,9 @@
 #define STALE_MS (INT64_C(7) * 24 * 3600 * 1000)
 #define SEARCH_MS 60000
 /* A message that was queued for weeks is already old when it arrives. It is not
- * evicted for its age during this time, so that consumers and neighbors can get
- * it; in the newer half of the store, not for a week. */
+ * evicted for its age this soon after its arrival, so that consumers and
+ * neighbors can get it. In the newer half of the store, it is spared for a
+ * week. */
 #define GRACE_MS 600000
 #define NOT_STALE INT64_MAX
 
