@@ -39,13 +39,13 @@ static void remember(const struct step *s, struct before *b)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		const struct value_link *l = &s->x->links[i];
 
-		if (!has_values(s, i))
+		if (!link_carries_values(s, i))
 			continue;
 		b->links[i] =
 			(struct link_counts){ l->round,      l->sent,
 					      l->received,   l->offer.number,
 					      l->unverified, l->queued };
-		b->sources |= (link_set)(is_source(s, i) << i);
+		b->sources |= (link_set)(is_value_source(s, i) << i);
 		b->awaited |= (link_set)(l->awaited << i);
 		b->lacking |= (link_set)(l->lacking << i);
 		b->complete |= (link_set)(l->complete << i);
@@ -57,7 +57,7 @@ static void remember(const struct step *s, struct before *b)
  * an offer or a fetch has its fields. */
 static void check_bulk(const struct value_link *l)
 {
-	const struct supply *o = &l->offer;
+	const struct value_offer *o = &l->offer;
 	const struct held *h = &o->held;
 	const struct value_fetch *f = &l->fetch;
 
@@ -134,7 +134,7 @@ static void check_sent(const struct step *s, struct before *b)
 		const struct value_link *l = &s->x->links[i];
 		const struct link_counts *c = &b->links[i];
 
-		if (!has_values(s, i))
+		if (!link_carries_values(s, i))
 			continue;
 		INVARIANT(l->round == c->round && l->sent == c->sent);
 		INVARIANT(l->offer.number == c->offers);
@@ -147,21 +147,22 @@ static void check_sent(const struct step *s, struct before *b)
 static void check_exchange(const struct step *s, struct before *b)
 {
 	const struct value_exchange *x = s->x;
-	size_t owing = 0;
+	size_t refused_links = 0;
 
 	if (x == NULL)
 		return;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		if (!has_values(s, i))
+		if (!link_carries_values(s, i))
 			continue;
 		check_link(&x->links[i], x->table.serial);
-		owing += x->links[i].owes;
+		refused_links += x->links[i].sent_refused;
 	}
 	/* A refusal is remembered until the table is complete again. */
-	INVARIANT(owing <= x->owing && (!x->full || x->owing > 0));
-	INVARIANT(x->owing == 0 || x->table.refused);
+	INVARIANT(refused_links <= x->refused_links &&
+		  (!x->full || x->refused_links > 0));
+	INVARIANT(x->refused_links == 0 || x->table.refused);
 	INVARIANT(!x->table.refused || !x->table.complete);
-	INVARIANT(!x->assured || x->informed);
+	INVARIANT(!x->informed_directly || x->informed);
 	/* No position is beyond the table's last change. */
 	INVARIANT(x->taken_sealed <= x->taken && x->taken <= x->table.serial);
 	INVARIANT(MAX(x->last_bulk, x->served) <= x->classified);
@@ -188,8 +189,8 @@ static void check_merged(const struct step *s, const struct before *b,
 	}
 	if (b->refused || !x->table.refused)
 		return;
-	INVARIANT(x->full && l->owes && x->owing == 1);
-	INVARIANT((l->lacking && l->retell) ||
+	INVARIANT(x->full && l->sent_refused && x->refused_links == 1);
+	INVARIANT((l->lacking && l->announce_room) ||
 		  l->round != b->links[slot].round);
 }
 
@@ -215,7 +216,7 @@ static void check_received(const struct step *s, const struct before *b,
 	INVARIANT(l->awaited == new_round);
 	INVARIANT(x->informed ==
 		  (b->informed || last || contains(b->complete, slot)));
-	INVARIANT(x->assured == x->informed ||
+	INVARIANT(x->informed_directly == x->informed ||
 		  addr_is_relayed(&s->n->links[slot].info.id.addr));
 	INVARIANT(new_round ||
 		  (s->now < x->quiet_ms && x->quiet_ms <= x->settle_ms));
@@ -224,13 +225,15 @@ static void check_received(const struct step *s, const struct before *b,
 void __wrap_exchange_on_frame(struct step *s, uint8_t slot,
 			      const struct message *m)
 {
-	uint64_t rejected = s->n->stats.rejected + !has_values(s, slot);
+	uint64_t rejected =
+		s->n->stats.rejected + !link_carries_values(s, slot);
 	struct before b;
 
 	remember(s, &b);
 	__real_exchange_on_frame(s, slot, m);
 	INVARIANT(s->n->stats.rejected == rejected);
-	if (m->type == MSG_VALUES && has_values(s, slot) && is_trusted(s, slot))
+	if (m->type == MSG_VALUES && link_carries_values(s, slot) &&
+	    is_trusted(s, slot))
 		check_received(s, &b, slot, &m->values);
 	check_exchange(s, &b);
 }
@@ -284,7 +287,7 @@ void __wrap_exchange_link_answered(struct step *s, uint8_t slot)
 	struct before b;
 
 	remember(s, &b);
-	if (has_values(s, slot))
+	if (link_carries_values(s, slot))
 		b.links[slot].unverified -= s->x->links[slot].probed;
 	__real_exchange_link_answered(s, slot);
 	check_exchange(s, &b);
@@ -293,14 +296,15 @@ void __wrap_exchange_link_answered(struct step *s, uint8_t slot)
 void __wrap_exchange_link_full(struct step *s, uint8_t slot)
 {
 	__real_exchange_link_full(s, slot);
-	INVARIANT(!has_values(s, slot) ||
+	INVARIANT(!link_carries_values(s, slot) ||
 		  (s->x->links[slot].overflowed && !s->x->links[slot].ready));
 }
 
 /* A link that may have lost frames begins a new round when it has drained. */
 void __wrap_exchange_link_drained(struct step *s, uint8_t slot)
 {
-	bool restarts = has_values(s, slot) && s->x->links[slot].overflowed;
+	bool restarts =
+		link_carries_values(s, slot) && s->x->links[slot].overflowed;
 	struct before b;
 
 	remember(s, &b);

@@ -23,7 +23,7 @@ void __wrap_compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
 	const struct value_link *l = &s->x->links[slot];
 
 	__real_compare_describe(s, slot, m);
-	INVARIANT(l->awaited && !l->lacking && l->retell == m->full);
+	INVARIANT(l->awaited && !l->lacking && l->announce_room == m->full);
 	INVARIANT(!l->list.wanted && !l->list.begun && l->list.slot == 0);
 	INVARIANT(l->told_complete == m->complete);
 	INVARIANT(l->told_current == m->current);
@@ -87,7 +87,7 @@ void __wrap_offer_classify(struct value_exchange *x)
 void __wrap_offer_on_fetch(struct step *s, uint8_t slot,
 			   const struct msg_fetch *m)
 {
-	const struct supply *o = &s->x->links[slot].offer;
+	const struct value_offer *o = &s->x->links[slot].offer;
 	bool wants = (m->wanted & ((UINT64_C(1) << o->n) - 1)) != 0;
 	bool due = m->number == o->number &&
 		   (o->phase == OFFER_MADE || o->phase == OFFER_SENT);
@@ -105,7 +105,7 @@ void __wrap_offer_on_fetch(struct step *s, uint8_t slot,
 
 void __wrap_offer_push(struct value_exchange *x, uint8_t slot)
 {
-	const struct supply *o = &x->links[slot].offer;
+	const struct value_offer *o = &x->links[slot].offer;
 	bool fetched = o->phase == OFFER_SENDING;
 
 	__real_offer_push(x, slot);

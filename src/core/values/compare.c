@@ -2,46 +2,56 @@
 
 #include <string.h>
 
-#define TURN_FIRST_MS 1000   /* for a neighbor to answer; the next gets twice */
-#define TURN_PINGS 4         /* prompt pings that end an overdue turn */
-#define ANSWER_PART_MS 30000 /* the longest that a slow part may take */
-#define CELLS_MIN_KEYS 8192  /* in a smaller table, cells save nothing */
-#define SPARE_IDS 65536 /* ids kept of a neighbor, beyond our table's size */
+/* The time that a neighbor gets to answer before another may take over. It
+ * doubles with each takeover. */
+#define TURN_FIRST_MS 1000
+/* After this many fast ping replies, a slow neighbor loses its turn to
+ * answer. */
+#define TURN_PINGS 4
+/* The longest wait for the next frame of an answer before other links go on. */
+#define ANSWER_PART_MS 30000
+/* In a table with fewer keys, comparing the sums of cells saves no traffic. */
+#define CELLS_MIN_KEYS 8192
+/* How many more ids we store for a neighbor than our table could have
+ * records. */
+#define SPARE_IDS 65536
 
-/* --- holdings --- */
+/* --- the records that a neighbor has --- */
 
-static bool set_has(const uint8_t *set, size_t bucket)
+static bool bitset_has(const uint8_t *set, size_t bucket)
 {
 	return (set[bucket / 8] >> bucket % 8 & 1) != 0;
 }
 
-static void set_add(uint8_t *set, size_t bit)
+static void bitset_add(uint8_t *set, size_t bit)
 {
 	set[bit / 8] |= (uint8_t)(1U << bit % 8);
 }
 
-static bool is_covered(const uint8_t *buckets, const uint8_t *cells,
-		       const struct value *v)
+static bool is_in_bucket_or_cell_set(const uint8_t *buckets,
+				     const uint8_t *cells,
+				     const struct value *v)
 {
-	return set_has(buckets, v->bucket) ||
-	       set_has(cells, (size_t)v->bucket * BUCKET_CELLS + v->cell);
+	return bitset_has(buckets, v->bucket) ||
+	       bitset_has(cells, (size_t)v->bucket * BUCKET_CELLS + v->cell);
 }
 
-static void keep_sums(struct value_link *l, struct bytes sums)
+static void store_neighbor_sums(struct value_link *l, struct bytes sums)
 {
 	memset(l->sums, 0, sizeof l->sums);
 	if (sums.n == sizeof l->sums)
 		memcpy(l->sums, sums.at, sums.n);
 }
 
-/* Fills in the set of buckets that have the neighbor's sums. */
-static void find_equal(const struct value_table *t, const struct value_link *l,
-		       uint8_t set[BUCKET_SET_BYTES])
+/* Fills `set` with the buckets whose sum is equal in both tables. */
+static void find_equal_buckets(const struct value_table *t,
+			       const struct value_link *l,
+			       uint8_t set[BUCKET_SET_BYTES])
 {
 	memset(set, 0, BUCKET_SET_BYTES);
 	for (size_t b = 0; b < VALUE_BUCKETS; b++)
 		if (memcmp(&l->sums[b], &t->sums[b], HASH_BYTES) == 0)
-			set_add(set, b);
+			bitset_add(set, b);
 }
 
 static bool is_full_set(const uint8_t *set)
@@ -53,11 +63,11 @@ static bool is_full_set(const uint8_t *set)
 }
 
 struct id_search {
-	const struct holdings *in;
+	const struct neighbor_records *in;
 	const uint8_t *id;
 };
 
-static bool is_id(const void *ctx, uint32_t slot)
+static bool id_matches_slot(const void *ctx, uint32_t slot)
 {
 	const struct id_search *s = ctx;
 
@@ -65,17 +75,17 @@ static bool is_id(const void *ctx, uint32_t slot)
 		      SHORT_ID_BYTES) == 0;
 }
 
-static bool has_id(const struct value_table *t, const struct holdings *h,
-		   const uint8_t *id)
+static bool has_id(const struct value_table *t,
+		   const struct neighbor_records *h, const uint8_t *id)
 {
 	return h->ids.len > 0 &&
 	       index_find(&h->index, hash_keyed(t->secret, id, SHORT_ID_BYTES),
-			  is_id, &(struct id_search){ h, id }) != INDEX_NONE;
+			  id_matches_slot,
+			  &(struct id_search){ h, id }) != INDEX_NONE;
 }
 
-/* The neighbor may lack any change since the comparison, unless it has sent or
- * listed that change. On a link without ids, only the bucket sums tell what it
- * has. */
+/* The neighbor may lack any record that changed after the comparison, unless it
+ * has sent or listed that record. Without id lists, the bucket sums decide. */
 bool compare_is_needed(const struct step *s, uint8_t slot,
 		       const struct value *v)
 {
@@ -88,12 +98,13 @@ bool compare_is_needed(const struct step *s, uint8_t slot,
 		return memcmp(&t->sums[v->bucket], &l->sums[v->bucket],
 			      sizeof(struct hash)) != 0;
 	return (v->serial > l->start ||
-		!is_covered(l->has.equal, l->has.cells, v)) &&
+		!is_in_bucket_or_cell_set(l->has.equal, l->has.cells, v)) &&
 	       !has_id(t, &l->has, v->id.b);
 }
 
-/* Adds the ids, as far as the limit and memory allow. */
-static void add_ids(const struct value_table *t, struct holdings *h,
+/* Remembers ids that the neighbor has listed. Ids beyond the limit or the
+ * available memory are dropped, which only costs traffic. */
+static void add_ids(const struct value_table *t, struct neighbor_records *h,
 		    struct bytes ids)
 {
 	for (size_t at = 0; at + SHORT_ID_BYTES <= ids.n;
@@ -113,23 +124,23 @@ static void add_ids(const struct value_table *t, struct holdings *h,
 	}
 }
 
-void holdings_clear(struct holdings *h)
+void holdings_clear(struct neighbor_records *h)
 {
 	buf_free(&h->ids);
 	index_free(&h->index);
-	*h = (struct holdings){ 0 };
+	*h = (struct neighbor_records){ 0 };
 }
 
-/* --- order --- */
+/* --- the order in which neighbors answer --- */
 
-/* Returns whether this end is likely to be behind, and so lets the neighbor
- * answer first, which mostly makes the tables equal. Both ends decide from the
- * same Sums, so only one of them waits. */
-static bool is_behind(const struct step *s, uint8_t slot)
+/* Returns whether our table is probably older than the neighbor's. The neighbor
+ * then sends its records first, which usually makes the tables equal. Both ends
+ * decide from the same Sums frames, so only one of them waits. */
+static bool is_behind_neighbor(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
 
-	if (!is_source(s, slot) || !l->awaited)
+	if (!is_value_source(s, slot) || !l->awaited)
 		return false;
 	if (l->complete != l->told_complete)
 		return l->complete;
@@ -138,19 +149,19 @@ static bool is_behind(const struct step *s, uint8_t slot)
 	return s->n->links[slot].info.dialed;
 }
 
-static bool is_pending(const struct step *s, uint8_t slot)
+static bool is_id_list_pending(const struct step *s, uint8_t slot)
 {
 	const struct id_list *list = &s->x->links[slot].list;
 
-	return list->wanted && !list->begun && has_values(s, slot);
+	return list->wanted && !list->begun && link_carries_values(s, slot);
 }
 
-static void begin_list(struct step *s, uint8_t slot)
+static void begin_id_list(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	struct id_list *list = &l->list;
 
-	find_equal(&s->x->table, l, list->equal);
+	find_equal_buckets(&s->x->table, l, list->equal);
 	list->begun = true;
 	list->refining = l->bulk && !is_full_set(list->equal) &&
 			 table_at(&s->x->table, CELLS_MIN_KEYS) != NULL;
@@ -161,46 +172,47 @@ static void begin_list(struct step *s, uint8_t slot)
 					  { list->equal, sizeof list->equal } };
 }
 
-/* Returns whether a turn goes on because our own answer may carry bulk. That
- * neighbor relays it to the others, which then need no copy, and do not send
- * the records that it replaces. */
-static bool is_answering(const struct step *s, uint8_t slot)
+/* Returns whether we may be sending this neighbor a large write, which extends
+ * its turn. The neighbor relays the write to the others, which then need no
+ * copy from us, and do not send us the records that it replaces. */
+static bool is_answering_with_bulk(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
 	bool open = l->ready && l->answers != 0;
 	int64_t from_ms = open ? MAX(s->x->turn_end_ms, l->progress_ms) : 0;
 
 	from_ms = MAX(from_ms, l->answer_ms);
-	return has_values(s, slot) && l->list.in_turn && s->x->last_bulk != 0 &&
-	       from_ms != 0 && s->now < from_ms + ANSWER_PART_MS;
+	return link_carries_values(s, slot) && l->list.in_turn &&
+	       s->x->last_bulk != 0 && from_ms != 0 &&
+	       s->now < from_ms + ANSWER_PART_MS;
 }
 
-/* Neighbors that are ahead answer one at a time, or each would send the same
- * records. A turn lasts for a time that doubles, and then while parts arrive or
- * this machine's uplink is busy. So only a slow or stalled neighbor gives way.
- * The next list includes what has arrived by then. */
+/* Neighbors with newer tables answer one at a time, or each would send the same
+ * records. A turn lasts for turn_ms, and then for as long as large frames
+ * arrive or our uplink is busy. So only a slow or stalled neighbor loses its
+ * turn. The next neighbor's id list includes what has arrived by then. */
 uint8_t compare_schedule(struct step *s)
 {
 	struct value_exchange *x = s->x;
 	uint8_t last = x->turn, next = LINK_NONE;
 	const struct value_link *l = &x->links[last];
-	bool busy = is_behind(s, last) && l->list.begun;
+	bool busy = is_behind_neighbor(s, last) && l->list.begun;
 	bool receives = busy || l->answers != 0;
 	int64_t since_ms =
 		MAX(x->turn_end_ms, receives ? l->progress_ms : l->answer_ms);
-	bool over = !busy && !is_answering(s, last);
+	bool over = !busy && !is_answering_with_bulk(s, last);
 
 	for (unsigned i = 1; i <= LINK_SLOTS; i++) {
 		uint8_t slot = (uint8_t)((last + i) % LINK_SLOTS);
 
-		if (!is_pending(s, slot))
+		if (!is_id_list_pending(s, slot))
 			continue;
-		if (!is_behind(s, slot)) {
-			begin_list(s, slot);
+		if (!is_behind_neighbor(s, slot)) {
+			begin_id_list(s, slot);
 			continue;
 		}
 		next = next == LINK_NONE ? slot : next;
-		over = over || test_idle(s, slot, since_ms, TURN_PINGS);
+		over = over || probe_uplink_idle(s, slot, since_ms, TURN_PINGS);
 	}
 	if (next == LINK_NONE || !over)
 		return LINK_NONE;
@@ -208,13 +220,13 @@ uint8_t compare_schedule(struct step *s)
 	x->turn_ms = busy && x->turn_ms > 0 ? 2 * x->turn_ms : TURN_FIRST_MS;
 	x->turn_end_ms = s->now + x->turn_ms;
 	x->links[next].list.in_turn = true;
-	begin_list(s, next);
+	begin_id_list(s, next);
 	return busy ? last : LINK_NONE;
 }
 
-/* --- the side that answers --- */
+/* --- answering a neighbor's Sums --- */
 
-static struct bytes sums_of(const struct value_table *t)
+static struct bytes bucket_sums_as_bytes(const struct value_table *t)
 {
 	return (struct bytes){ t->sums[0].b, sizeof t->sums };
 }
@@ -235,8 +247,8 @@ void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->current = m->current;
 	if (s->n->links[slot].ids)
 		return;
-	keep_sums(l, m->sums);
-	find_equal(&s->x->table, l, l->has.equal);
+	store_neighbor_sums(l, m->sums);
+	find_equal_buckets(&s->x->table, l, l->has.equal);
 	l->start = s->x->table.serial;
 	begin_sending(l);
 }
@@ -251,22 +263,22 @@ void compare_ask(struct step *s, uint8_t slot)
 	if (t->bytes == 0 || memcmp(&total, &l->total, sizeof total) == 0) {
 		memset(l->has.equal, UINT8_MAX, sizeof l->has.equal);
 		begin_sending(l);
-	} else if (!is_behind(s, slot)) {
+	} else if (!is_behind_neighbor(s, slot)) {
 		say(s, link_bit(slot), MSG_GET_IDS)->ids =
-			(struct msg_ids){ l->answers, sums_of(t) };
+			(struct msg_ids){ l->answers, bucket_sums_as_bytes(t) };
 		l->phase = PHASE_ASKED;
 	}
 }
 
 /* Sends the sums of the cells in the buckets that differ, memory permitting. */
-static void send_cells(struct step *s, uint8_t slot, const uint8_t *equal)
+static void send_cell_sums(struct step *s, uint8_t slot, const uint8_t *equal)
 {
 	const struct value_table *t = &s->x->table;
 	uint8_t *sums = effects_room(s->out, sizeof t->cells);
 	size_t n = 0;
 
 	for (size_t b = 0; sums != NULL && b < VALUE_BUCKETS; b++) {
-		if (set_has(equal, b))
+		if (bitset_has(equal, b))
 			continue;
 		memcpy(sums + n, t->cells[b], sizeof t->cells[b]);
 		n += sizeof t->cells[b];
@@ -275,10 +287,11 @@ static void send_cells(struct step *s, uint8_t slot, const uint8_t *equal)
 		(struct msg_ids){ s->x->links[slot].answers, { sums, n } };
 }
 
-/* --- the side that is answered --- */
+/* --- getting our own Sums answered --- */
 
-/* Reports the cells that have these sums, and leaves them out of the list. */
-static void on_cells(struct step *s, uint8_t slot, const struct msg_ids *m)
+/* Compares the neighbor's cell sums with ours, and tells it which cells are
+ * equal. Our id list omits the records in those cells. */
+static void on_cell_sums(struct step *s, uint8_t slot, const struct msg_ids *m)
 {
 	struct id_list *list = &s->x->links[slot].list;
 
@@ -287,11 +300,11 @@ static void on_cells(struct step *s, uint8_t slot, const struct msg_ids *m)
 	     c++) {
 		size_t b = c / BUCKET_CELLS;
 
-		if (set_has(list->equal, b))
+		if (bitset_has(list->equal, b))
 			continue;
 		if (memcmp(s->x->table.cells[b][c % BUCKET_CELLS],
 			   m->bytes.at + at, SHORT_ID_BYTES) == 0)
-			set_add(list->cells, c);
+			bitset_add(list->cells, c);
 		at += SHORT_ID_BYTES;
 	}
 	list->refining = false;
@@ -301,10 +314,10 @@ static void on_cells(struct step *s, uint8_t slot, const struct msg_ids *m)
 }
 
 /* Returns whether a neighbor keeps the table up to date. */
-static bool is_current(const struct step *s)
+static bool has_synced_neighbor(const struct step *s)
 {
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (is_source(s, i) && !s->x->links[i].awaited)
+		if (is_value_source(s, i) && !s->x->links[i].awaited)
 			return true;
 	return false;
 }
@@ -317,16 +330,16 @@ void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
 	l->told_complete = m->complete =
 		s->x->table.complete && !l->hides_complete;
 	if (s->n->links[slot].ids) {
-		l->told_current = m->current = is_current(s);
+		l->told_current = m->current = has_synced_neighbor(s);
 		m->total = table_total(&s->x->table);
 	} else if (s->x->table.bytes > 0) {
-		m->sums = sums_of(&s->x->table);
+		m->sums = bucket_sums_as_bytes(&s->x->table);
 	}
 }
 
-/* Advances the list by one part, and returns its ids; none without memory. They
- * are counted first, so that they need one allocation. */
-static struct bytes take_ids(struct step *s, struct id_list *list)
+/* Returns the next part of the id list, and advances the list. Returns no ids
+ * when out of memory. A first pass counts them, so one allocation suffices. */
+static struct bytes collect_next_ids(struct step *s, struct id_list *list)
 {
 	const struct value_table *t = &s->x->table;
 	uint32_t first = list->slot;
@@ -337,12 +350,12 @@ static struct bytes take_ids(struct step *s, struct id_list *list)
 	for (; list->slot - first < SCAN_MAX &&
 	       (v = table_at(t, list->slot)) != NULL;
 	     list->slot++)
-		if (!is_covered(list->equal, list->cells, v))
+		if (!is_in_bucket_or_cell_set(list->equal, list->cells, v))
 			n += SHORT_ID_BYTES;
 	ids = n > 0 ? effects_room(s->out, n) : NULL;
 	for (size_t at = 0; ids != NULL && at < n;) {
 		v = table_at(t, first++);
-		if (is_covered(list->equal, list->cells, v))
+		if (is_in_bucket_or_cell_set(list->equal, list->cells, v))
 			continue;
 		memcpy(ids + at, v->id.b, SHORT_ID_BYTES);
 		at += SHORT_ID_BYTES;
@@ -354,7 +367,7 @@ void compare_list(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	struct id_list *list = &l->list;
-	struct bytes ids = take_ids(s, list);
+	struct bytes ids = collect_next_ids(s, list);
 
 	if (ids.n > 0)
 		say(s, link_bit(slot), MSG_IDS)->ids =
@@ -365,10 +378,10 @@ void compare_list(struct step *s, uint8_t slot)
 		say(s, link_bit(slot), MSG_IDS_END)->ids =
 			(struct msg_ids){ l->round,
 					  { list->equal, sizeof list->equal } };
-	note_queued(s, slot, ids.n, list->wanted);
+	count_queued_bytes(s, slot, ids.n, list->wanted);
 }
 
-/* Frames of an earlier round are ignored: new Sums have begun another. */
+/* Ignores the frames of an earlier comparison, recognized by their round. */
 void compare_on_frame(struct step *s, uint8_t slot, const struct message *m)
 {
 	struct value_link *l = &s->x->links[slot];
@@ -383,16 +396,16 @@ void compare_on_frame(struct step *s, uint8_t slot, const struct message *m)
 		begin_sending(l);
 	} else if (m->type == MSG_GET_CELLS && expected &&
 		   bytes.n == BUCKET_SET_BYTES) {
-		send_cells(s, slot, bytes.at);
+		send_cell_sums(s, slot, bytes.at);
 	} else if (m->type == MSG_EQUAL_CELLS && expected &&
 		   bytes.n == CELL_SET_BYTES) {
 		memcpy(l->has.cells, bytes.at, bytes.n);
 	} else if (m->type == MSG_CELLS && m->ids.round == l->round &&
 		   l->list.refining) {
-		on_cells(s, slot, &m->ids);
+		on_cell_sums(s, slot, &m->ids);
 	} else if (m->type == MSG_GET_IDS && m->ids.round == l->round &&
 		   s->n->links[slot].ids && l->awaited && !l->list.begun) {
-		keep_sums(l, bytes);
+		store_neighbor_sums(l, bytes);
 		l->list.wanted = true;
 	}
 }

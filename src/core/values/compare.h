@@ -9,16 +9,18 @@
 
 #include "core/values/value_link.h"
 
-/* Fills in the state of the table, in the form that the link understands. */
+/* Describes our table in an outgoing Sums frame: by its total if the link
+ * supports id lists, and otherwise by its bucket sums. */
 void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m);
-/* Begins a comparison with the table that these Sums describe. */
+/* Begins to compare our table with the neighbor's, which `m` describes. */
 void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m);
-/* Ends the phase PHASE_UNASKED, unless the link has to wait. */
+/* Ends PHASE_UNASKED. Sends Get Ids if the neighbor may lack records, but waits
+ * if the neighbor is to answer our Sums first. */
 void compare_ask(struct step *s, uint8_t slot);
-/* Begins the wanted lists that may begin. Returns the link that has lost its
- * turn, and has to be sent new Sums; or LINK_NONE. */
+/* Starts the id lists that neighbors have requested, if it is their turn.
+ * Returns the link that has lost its turn and needs new Sums, or LINK_NONE. */
 uint8_t compare_schedule(struct step *s);
-/* Sends the next part of a list that has begun. */
+/* Sends the neighbor the next part of the list of our record ids. */
 void compare_list(struct step *s, uint8_t slot);
 /* Handles Get Ids, Get Cells and their replies. */
 void compare_on_frame(struct step *s, uint8_t slot, const struct message *m);
@@ -27,6 +29,6 @@ bool compare_is_needed(const struct step *s, uint8_t slot,
 		       const struct value *v);
 
 /* Frees the ids, and leaves the holdings empty. */
-void holdings_clear(struct holdings *h);
+void holdings_clear(struct neighbor_records *h);
 
 #endif

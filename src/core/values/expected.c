@@ -4,8 +4,10 @@
 
 #include <string.h>
 
-/* A machine may have started again at another address. */
-static void note_run(struct machine_list *l, const struct member_record *m)
+/* Updates a machine's identity, since it may have restarted at another
+ * address. */
+static void update_machine_identity(struct machine_list *l,
+				    const struct member_record *m)
 {
 	for (size_t i = 0; i < l->n; i++)
 		if (about_compare_names(l->v[i].about, m->about) == 0 &&
@@ -25,7 +27,7 @@ void expected_add(struct expected *e, const struct step *s,
 		    (!c->security.require_signed ||
 		     strcmp(a.tags, MACHINE_SIGNS) == 0))
 			machine_list_merge(&e->machines, &machines->v[i]);
-		note_run(&e->machines, &machines->v[i]);
+		update_machine_identity(&e->machines, &machines->v[i]);
 	}
 }
 
@@ -40,7 +42,8 @@ void expected_note_list(struct expected *e, const struct step *s, unsigned seed,
 
 	if (s->x == NULL)
 		return;
-	/* The answer to a terse renewal names no peer, and proves nothing. */
+	/* A reply to a renewal may omit the peer list, and then says nothing
+	 * about which peers are live. */
 	if (is_partial)
 		e->partial_ms[seed] = s->now;
 	else if (peers->n > 0 || list->count <= 1)
@@ -51,9 +54,10 @@ void expected_note_list(struct expected *e, const struct step *s, unsigned seed,
 			e->listed_ms[i] = s->now;
 }
 
-/* A machine writes its record (R26) after its first exchange, so a whole answer
- * that has the record has its values. A record from an interrupted answer or a
- * damaged file proves nothing, unless it says that the machine is forgotten. */
+/* A machine writes its machine record (R26) after its first exchange, so a
+ * neighbor's full answer with that record includes the machine's values. A
+ * record from an interrupted answer or a damaged file proves nothing, unless it
+ * is a deletion, which means that the machine was forgotten. */
 const struct member_record *expected_missing(const struct expected *e,
 					     const struct step *s)
 {
@@ -79,8 +83,8 @@ enum machine_presence expected_presence(const struct expected *e,
 	int64_t listed_ms = e->listed_ms[m - e->machines.v];
 	uint8_t slot = links_by_addr(s->n, &m->id.addr);
 
-	/* A link tells the daemon from a pipeline that has taken its address.
-	 */
+	/* Prefer a link's evidence to the seeds': it shows whether the address
+	 * belongs to a daemon, or now to a program without values. */
 	if (slot != LINK_NONE ? s->n->links[slot].values
 			      : listed_ms != 0 && listed_ms >= since_ms)
 		return PRESENCE_LIVE;

@@ -1,5 +1,5 @@
-/* The sending side of bulk (R25): offers the records of large writes in chunks,
- * and sends those that a neighbor fetches. Pure. */
+/* Sends large writes ("bulk", R25): offers their records in chunks, and sends
+ * the chunks that a neighbor asks for. Pure. */
 #ifndef CORE_VALUES_OFFER_H
 #define CORE_VALUES_OFFER_H
 
@@ -7,20 +7,23 @@
 
 /* Marks the new records that belong to a large write as bulk. */
 void offer_classify(struct value_exchange *x);
-/* Sends the link its next offer, or the next part of what it fetches. */
+/* Sends the neighbor the next offer, or more of the chunks that it asked
+ * for. */
 void offer_serve(struct step *s, uint8_t slot);
 void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m);
-/* Has the link sent all held records, without an offer. */
+/* Schedules all records held for the link to be sent without a further
+ * offer. */
 void offer_push(struct value_exchange *x, uint8_t slot);
 
-static inline uint64_t writer_bits(const struct value *v)
+static inline uint64_t writer_bloom_bits(const struct value *v)
 {
 	return UINT64_C(1) << v->writer % 64 | UINT64_C(1) << v->writer / 64;
 }
 
-static inline bool is_held(const struct held *h, const struct value *v)
+static inline bool is_held_for_offer(const struct held *h,
+				     const struct value *v)
 {
-	return v->bulk || (writer_bits(v) & ~h->writers) == 0;
+	return v->bulk || (writer_bloom_bits(v) & ~h->writers) == 0;
 }
 
 #endif

@@ -63,7 +63,7 @@ static int compare_keys(const struct record *a, const struct record *b)
 	return order != 0 ? order : (int)a->key.n - (int)b->key.n;
 }
 
-static int compare(const void *first, const void *second)
+static int compare_key_then_position(const void *first, const void *second)
 {
 	const struct record *a = first, *b = second;
 	int order = compare_keys(a, b);
@@ -81,7 +81,7 @@ size_t values_sort(struct bytes all, bool deletions, struct buf *sorted)
 	v = (void *)sorted->data;
 	n = sorted->failed ? 0 : sorted->len / sizeof r;
 	if (n > 1)
-		qsort(v, n, sizeof r, compare);
+		qsort(v, n, sizeof r, compare_key_then_position);
 	for (size_t i = 0; i < n; i++)
 		if ((deletions || !v[i].deleted) &&
 		    (i + 1 == n || compare_keys(&v[i], &v[i + 1]) != 0))

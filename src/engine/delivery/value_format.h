@@ -1,4 +1,4 @@
-/* Values as commands, the library and HTTP show them. */
+/* Formats values and their warnings for the commands, the library and HTTP. */
 #ifndef DELIVERY_VALUE_FORMAT_H
 #define DELIVERY_VALUE_FORMAT_H
 
@@ -21,14 +21,15 @@ const char *value_warning(const struct value_result *r);
 struct bytes value_data(struct bytes records);
 /* Appends a line: a JSON object, or the key and its escaped data. */
 void value_format(struct buf *b, const struct record *r, bool json);
-/* Appends data for a terminal: its lines as they are, the last one ended, and
- * control characters escaped. */
+/* Appends data for a terminal: keeps its line breaks, ends the last line, and
+ * escapes control characters. */
 void value_format_lines(struct buf *b, struct bytes data);
-/* Turns records in order of change into an array of struct record: the last one
- * of each key, sorted by key, with or without deletions. It points into `all`.
- * Returns their number; `sorted` has failed if memory is short. */
+/* Fills `sorted` with a struct record for the last record of each key in `all`,
+ * sorted by key, and returns their number. The records point into `all`.
+ * Deleted keys are kept only with `deletions`. Sets sorted->failed without
+ * memory. */
 size_t values_sort(struct bytes all, bool deletions, struct buf *sorted);
-/* Appends a line for each key that has data, in that order. */
+/* Appends a line for each key that has data, sorted by key. */
 void values_format(struct buf *b, struct bytes all, bool json);
 /* Returns the exit status of a command with that result. */
 int value_exit_status(enum value_status s);

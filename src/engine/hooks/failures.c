@@ -6,15 +6,16 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A longer list may lack events, so it no longer changes. */
+/* A longer list of failures is frozen: it may lack events, so it must not
+ * empty. */
 #define LIST_BYTES_MAX 65535
 #define LINE_BYTES (32 + sizeof(struct addr_text) + ABOUT_NAME_MAX)
 #define JOIN "member_join "
 
-/* Returns whether the success of one event makes up for the failure of another.
- * Both are lines. At a new address, only a join replaces a join: the hook may
+/* Returns whether a successful hook run cancels a failed one; both are given as
+ * lines of the file. At a new address, only a join cancels a join: the hook may
  * still list the old address, and a death there can follow the new join. */
-static bool resolves(const char *success, const char *failure)
+static bool success_cancels_failure(const char *success, const char *failure)
 {
 	const char *member = strchr(failure, ' ');
 	const char *name = strrchr(success, ' ');
@@ -44,7 +45,7 @@ static bool remove_resolved(struct buf *list, const char *success)
 
 		n = end != NULL ? (size_t)(end - start) + 1 : before - at;
 		snprintf(line, sizeof line, "%.*s", (int)n, start);
-		if (resolves(success, line))
+		if (success_cancels_failure(success, line))
 			continue;
 		memmove(list->data + list->len, start, n);
 		list->len += n;
@@ -52,24 +53,24 @@ static bool remove_resolved(struct buf *list, const char *success)
 	return list->len < before;
 }
 
-static bool should_add(const struct buf *list, const char *line)
+static bool should_add_line(const struct buf *list, const char *line)
 {
 	return list->len == 0 ||
 	       (list->len <= LIST_BYTES_MAX &&
 		memmem(list->data, list->len, line, strlen(line)) == NULL);
 }
 
-static void add(struct hook_failures *f, const char *line)
+static void append_failure_line(struct hook_failures *f, const char *line)
 {
 	if (f->state != NULL && state_append(f->state, HOOKS_FAILED_FILE, line,
 					     strlen(line)) == ERR_OK)
 		(void)!state_sync(f->state, HOOKS_FAILED_FILE);
-	else if (should_add(&f->unsaved, line))
+	else if (should_add_line(&f->unsaved, line))
 		buf_str(&f->unsaved, line);
 }
 
-/* Replaces the file. If that fails, its events are still reported. */
-static void save(struct hook_failures *f, const struct buf *list)
+/* Rewrites or removes the file. On an error, the old failures stay reported. */
+static void save_failure_list(struct hook_failures *f, const struct buf *list)
 {
 	if (list->len == 0 && f->unsaved.len == 0)
 		(void)unlink(state_path(f->state, HOOKS_FAILED_FILE));
@@ -95,9 +96,9 @@ void hook_failures_note(struct hook_failures *f, bool joins,
 		bool changed = remove_resolved(&f->unsaved, line);
 
 		if (e == ERR_OK && (remove_resolved(&saved, line) || changed))
-			save(f, &saved);
-	} else if (e != ERR_TOO_LONG && should_add(&saved, line)) {
-		add(f, line);
+			save_failure_list(f, &saved);
+	} else if (e != ERR_TOO_LONG && should_add_line(&saved, line)) {
+		append_failure_line(f, line);
 	}
 	f->has_unsaved = f->unsaved.len > 0 || f->unsaved.failed;
 	mutex_unlock(&f->mu);

@@ -5,8 +5,9 @@
 #include "engine/roster/watch.h"
 
 #define RETRY_MS 1000
-#define FIRST_LIST_MS 50 /* between checks for the first list */
-#define COMPARE_MS 2000  /* between comparisons with later lists */
+#define FIRST_LIST_MS 50 /* the polling interval for the first member list */
+/* The interval at which the hooks' view is compared with the member list. */
+#define COMPARE_MS 2000
 
 static bool is_self(const struct member_hooks *m, const struct identity *id)
 {
@@ -20,9 +21,10 @@ static bool run_hook(void *ctx, const struct member_record *record)
 	return hooks_run_member(m->hooks, record);
 }
 
-/* Passes on a change of a member. Joins wait for the first comparison, so that
- * they follow the deaths of the members that they may replace. */
-static void apply(void *ctx, const struct member_record *record)
+/* Passes a member's join or death to the hooks. When resuming, joins wait for
+ * the first comparison with the saved view, so that they follow the deaths of
+ * the members that they may replace. */
+static void apply_member_change(void *ctx, const struct member_record *record)
 {
 	struct member_hooks *m = ctx;
 
@@ -36,8 +38,8 @@ static void apply(void *ctx, const struct member_record *record)
 	mutex_unlock(&m->mu);
 }
 
-/* The address of a running peer can change. */
-static void update_self(struct member_hooks *m)
+/* Refreshes our own address, which can change while the peer runs. */
+static void update_own_address(struct member_hooks *m)
 {
 	struct identity self = hub_self(m->me->hub);
 
@@ -46,13 +48,13 @@ static void update_self(struct member_hooks *m)
 	mutex_unlock(&m->mu);
 }
 
-static void on_change(void *ctx, const struct member_record *record)
+static void on_member_change(void *ctx, const struct member_record *record)
 {
-	update_self(ctx);
-	apply(ctx, record);
+	update_own_address(ctx);
+	apply_member_change(ctx, record);
 }
 
-static void mark(void *ctx, const struct member_record *record)
+static void mark_member_listed(void *ctx, const struct member_record *record)
 {
 	struct member_hooks *m = ctx;
 
@@ -61,32 +63,33 @@ static void mark(void *ctx, const struct member_record *record)
 	mutex_unlock(&m->mu);
 }
 
-/* Runs the hooks for the differences between the list and their view. It is
- * repeated, because a list may be incomplete and the queue may be full. */
-static void compare(struct member_hooks *m)
+/* Runs the hooks for the differences between the member list and the members
+ * that the hooks know. This is repeated periodically, because a list may be
+ * incomplete and the hooks' queue may be full. */
+static void reconcile_members(struct member_hooks *m)
 {
 	bool complete = watch_knows_all(m->watch);
 
-	update_self(m);
+	update_own_address(m);
 	mutex_lock(&m->mu);
 	member_view_unmark(&m->view);
 	mutex_unlock(&m->mu);
-	(void)watch_each(m->watch, mark, m);
+	(void)watch_each(m->watch, mark_member_listed, m);
 	mutex_lock(&m->mu);
 	if (complete)
 		member_view_sweep(&m->view);
 	m->compared = true;
 	mutex_unlock(&m->mu);
-	(void)watch_each(m->watch, apply, m);
+	(void)watch_each(m->watch, apply_member_change, m);
 }
 
-static int compare_when_due(struct member_hooks *m)
+static int reconcile_when_due(struct member_hooks *m)
 {
 	if (clock_ms() >= m->compare_ms) {
 		enum watch_state state = watch_wait(m->watch, clock_ms());
 
 		if (state == WATCH_READY)
-			compare(m);
+			reconcile_members(m);
 		m->compare_ms =
 			clock_ms() +
 			(state == WATCH_READING ? FIRST_LIST_MS : COMPARE_MS);
@@ -94,8 +97,9 @@ static int compare_when_due(struct member_hooks *m)
 	return clock_left(m->compare_ms);
 }
 
-/* Once the view is loaded, it is kept up to date until the peer stops. */
-static enum err load_view(struct member_hooks *m)
+/* Loads the members that the hooks knew before the restart. From then on, this
+ * view is kept up to date until the peer stops. */
+static enum err load_saved_members(struct member_hooks *m)
 {
 	struct member_view view = { .emit = run_hook, .ctx = m };
 	enum err e = hooks_load_members(m->hooks, &view);
@@ -129,8 +133,8 @@ int member_hooks_update(struct member_hooks *m)
 {
 	const struct member *me = m->me;
 	const struct config *c = me->config;
-	struct watch_options how = { me->to_seeds.keys, me->log, on_change, m,
-				     .quiet = false };
+	struct watch_options how = { me->to_seeds.keys, me->log,
+				     on_member_change, m, .quiet = false };
 	enum err e = ERR_OK;
 
 	if (m->hooks == NULL ||
@@ -140,7 +144,7 @@ int member_hooks_update(struct member_hooks *m)
 		return -1;
 	}
 	if (!m->resumes && hooks_resume(m->hooks))
-		e = load_view(m);
+		e = load_saved_members(m);
 	if (e == ERR_OK)
 		e = m->watch != NULL ? watch_configure(m->watch, c)
 				     : watch_start(&m->watch, c, &how);
@@ -150,7 +154,7 @@ int member_hooks_update(struct member_hooks *m)
 	m->failed = e != ERR_OK;
 	if (m->failed)
 		return RETRY_MS;
-	return m->resumes ? compare_when_due(m) : -1;
+	return m->resumes ? reconcile_when_due(m) : -1;
 }
 
 void member_hooks_end(struct member_hooks *m)

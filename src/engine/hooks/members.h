@@ -1,5 +1,5 @@
-/* Follows the members for [hooks] member_join and member_death, as long as one
- * of them is set. Main thread. */
+/* Watches the member list, and queues [hooks] member_join and member_death, as
+ * long as one of them is set. Call these functions on the main thread. */
 #ifndef HOOKS_MEMBERS_H
 #define HOOKS_MEMBERS_H
 
@@ -8,16 +8,19 @@
 
 struct member_hooks {
 	struct member *me;
-	struct hooks *hooks; /* or NULL */
-	struct watch *watch; /* NULL: neither hook is set */
+	struct hooks *hooks; /* NULL if this peer runs no hooks */
+	struct watch *watch; /* watches the member list; NULL without a hook */
 	bool failed;
-	int64_t compare_ms; /* when the view is next compared with the list */
+	int64_t compare_ms; /* when `view` is next compared with the members */
 
-	struct mutex mu; /* view.mu, for the rest */
+	struct mutex mu; /* view.mu; guards the fields below */
 	struct addr self;
-	bool resumes; /* events pass through the view */
+	/* The saved `view` is loaded, and hooks run only for changes to it. */
+	bool resumes;
 	bool compared;
-	struct member_view view; /* includes the events that are queued */
+	/* The members as the hooks will know them once all queued events have
+	 * run. */
+	struct member_view view;
 };
 
 void member_hooks_init(struct member_hooks *m, struct member *me,

@@ -11,11 +11,13 @@
 #define FILE_NAME "hooks.members"
 #define HEADER "seedpeer-members-1"
 #define FILE_MAX ((size_t)512 << 20)
-#define SLACK_BYTES 65536 /* appended, beyond the compacted size */
+/* The file is compacted once it exceeds twice its compacted size by this
+ * much. */
+#define SLACK_BYTES 65536
 
 struct hook_roster {
 	struct log *log;
-	struct mutex mu; /* saved.mu, for the rest */
+	struct mutex mu; /* saved.mu; guards the fields below */
 	struct state *state;
 	struct member_view saved;
 	size_t room; /* bytes that may be appended before a rewrite */
@@ -52,8 +54,8 @@ static bool parse_line(char *line, struct member_record *m)
 }
 
 /* Loads all valid lines. An incomplete last line does not count as damage. */
-static enum err parse(struct hook_roster *r, char *text,
-		      struct member_view *view)
+static enum err parse_members_file(struct hook_roster *r, char *text,
+				   struct member_view *view)
 {
 	enum err e = ERR_OK;
 
@@ -72,7 +74,7 @@ static enum err parse(struct hook_roster *r, char *text,
 	return e;
 }
 
-static void note_result(struct hook_roster *r, bool good)
+static void record_write_result(struct hook_roster *r, bool good)
 {
 	if (!good && !r->failed)
 		log_warn(r->log, "state", "%s: %s",
@@ -80,7 +82,7 @@ static void note_result(struct hook_roster *r, bool good)
 	r->failed = !good;
 }
 
-static void rewrite(struct hook_roster *r)
+static void rewrite_members_file(struct hook_roster *r)
 {
 	struct buf text = { 0 };
 
@@ -89,14 +91,15 @@ static void rewrite(struct hook_roster *r)
 	member_view_dump(&r->saved);
 	r->saved.ctx = NULL;
 	errno = ENOMEM;
-	note_result(r,
-		    !text.failed && state_write(r->state, FILE_NAME, text.data,
-						text.len) == ERR_OK);
+	record_write_result(r, !text.failed && state_write(r->state, FILE_NAME,
+							   text.data,
+							   text.len) == ERR_OK);
 	r->room = text.len + SLACK_BYTES;
 	buf_free(&text);
 }
 
-static enum err load(struct hook_roster *r, struct member_view *view)
+static enum err load_members_file(struct hook_roster *r,
+				  struct member_view *view)
 {
 	struct buf text = { 0 };
 	enum err e = state_read(r->state, FILE_NAME, FILE_MAX, &text);
@@ -104,8 +107,9 @@ static enum err load(struct hook_roster *r, struct member_view *view)
 		e == ERR_SYSTEM && (errno == EMFILE || errno == ENFILE);
 
 	if (e == ERR_OK)
-		e = buf_text(&text) != NULL ? parse(r, text.data, view)
-					    : ERR_NOMEM;
+		e = buf_text(&text) != NULL
+			    ? parse_members_file(r, text.data, view)
+			    : ERR_NOMEM;
 	buf_free(&text);
 	if (e == ERR_NOMEM || transient)
 		return e;
@@ -116,7 +120,7 @@ static enum err load(struct hook_roster *r, struct member_view *view)
 			 state_path(r->state, FILE_NAME));
 		state_set_aside(r->state, FILE_NAME);
 	}
-	rewrite(r);
+	rewrite_members_file(r);
 	return ERR_OK;
 }
 
@@ -133,7 +137,7 @@ enum err hook_roster_open(struct hook_roster **out, struct member *me,
 	mutex_init(&r->mu);
 	e = state_copy(&r->state, me->state);
 	if (e == ERR_OK)
-		e = load(r, view);
+		e = load_members_file(r, view);
 	if (e == ERR_OK)
 		*out = r;
 	else
@@ -141,9 +145,10 @@ enum err hook_roster_open(struct hook_roster **out, struct member *me,
 	return e;
 }
 
-/* Only the line before a hook is synced. If the line after it is lost, that
- * hook runs again. */
-static bool append(struct hook_roster *r, const struct buf *line, bool sync)
+/* Appends a line. Only the line written before a hook runs needs `sync`: if the
+ * line written afterwards is lost, the hook merely runs again. */
+static bool append_line(struct hook_roster *r, const struct buf *line,
+			bool sync)
 {
 	r->room -= line->len;
 	return state_append(r->state, FILE_NAME, line->data, line->len) ==
@@ -158,11 +163,12 @@ void hook_roster_save(struct hook_roster *r, const struct member_record *m)
 	(void)format_line(&line, m);
 	mutex_lock(&r->mu);
 	if (!member_view_restore(&r->saved, m))
-		note_result(r, false);
+		record_write_result(r, false);
 	else if (r->failed || line.failed || line.len > r->room)
-		rewrite(r);
+		rewrite_members_file(r);
 	else
-		note_result(r, append(r, &line, m->state == MEMBER_REPORTED));
+		record_write_result(
+			r, append_line(r, &line, m->state == MEMBER_REPORTED));
 	mutex_unlock(&r->mu);
 	buf_free(&line);
 }
@@ -172,7 +178,7 @@ void hook_roster_close(struct hook_roster *r)
 	if (r == NULL)
 		return;
 	if (r->failed)
-		rewrite(r);
+		rewrite_members_file(r);
 	member_view_free(&r->saved);
 	state_close(r->state);
 	mutex_destroy(&r->mu);

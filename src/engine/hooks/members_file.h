@@ -1,5 +1,6 @@
-/* The file `hooks.members` in the state_dir: the members that the member hooks
- * have seen. Errors are logged. Any thread that may wait for the disk. */
+/* The file `hooks.members` in the state_dir lists the members that the member
+ * hooks have seen. Errors are logged. Calls may block on the disk; any thread
+ * may make them. */
 #ifndef HOOKS_MEMBERS_FILE_H
 #define HOOKS_MEMBERS_FILE_H
 
@@ -8,12 +9,13 @@
 
 struct hook_roster;
 
-/* Reads the file into the view. Main thread. ERR_NOMEM, ERR_SYSTEM. */
+/* Reads hooks.members into `view`, on the main thread. Returns ERR_NOMEM or
+ * ERR_SYSTEM on failure. */
 enum err MUST_CHECK hook_roster_open(struct hook_roster **out,
 				     struct member *me,
 				     struct member_view *view);
-/* Saves a record for member_view_restore. */
+/* Saves a member's state in hooks.members, to be restored at the next start. */
 void hook_roster_save(struct hook_roster *r, const struct member_record *m);
-void hook_roster_close(struct hook_roster *r); /* NULL is fine */
+void hook_roster_close(struct hook_roster *r); /* accepts NULL */
 
 #endif

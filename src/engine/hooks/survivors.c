@@ -5,28 +5,34 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define DIALS 3           /* former neighbors that are tried */
-#define DIAL_WAIT_MS 1000 /* for their inventories, after the last dial */
+#define DIALS 3 /* how many former neighbors are dialed */
+/* After the last dial, the wait for former neighbors to announce their
+ * messages. */
+#define DIAL_WAIT_MS 1000
 
 struct survivors {
 	struct hub *hub;
-	/* Range sets as of the start; constant. */
+	/* These three range sets are loaded at the start, and never change. */
 	struct buf handled;
-	struct buf replayable; /* handled, and not retired */
-	struct buf runs;       /* seq 1 of each run that would be a survivor */
+	struct buf replayable; /* handled messages that may still run again */
+	/* The peer processes known before the restart, each as the range 1 to
+	 * 1. */
+	struct buf runs;
 
 	struct checkpoint neighbors, retired;
 	struct addr former[DIALS]; /* the most recent neighbors */
 	size_t former_count, dialed;
 	int64_t dialing_ms; /* when a dial was last pending */
-	bool decided;       /* the retired messages were added */
+	bool decided;       /* unannounced messages need no more retiring */
 	struct identity saved[LINK_SLOTS];
 	size_t saved_count;
 
-	struct mutex mu; /* survivors.mu, for the rest */
+	struct mutex mu; /* survivors.mu; guards the fields below */
 	/* For each replayable range, the part that survivors have announced. */
 	struct span *announced;
-	bool by_survivor, by_other; /* announcers of replayable messages */
+	/* Whether a survivor, or another peer, has announced a replayable
+	 * message. */
+	bool by_survivor, by_other;
 };
 
 static const struct range *ranges_of(const struct buf *set, size_t *n)
@@ -35,10 +41,10 @@ static const struct range *ranges_of(const struct buf *set, size_t *n)
 	return (const void *)set->data;
 }
 
-/* --- inventories --- */
+/* --- the messages that neighbors announce --- */
 
-static void widen(struct span *s, const struct range *limit,
-		  const struct range *r)
+static void extend_span(struct span *s, const struct range *limit,
+			const struct range *r)
 {
 	uint64_t first = MAX(r->first, limit->first);
 
@@ -46,7 +52,7 @@ static void widen(struct span *s, const struct range *limit,
 	s->last = MAX(s->last, MIN(r->last, limit->last));
 }
 
-/* Notes the replayable messages in a part of an inventory. Under node.mu. */
+/* Notes which replayable messages a neighbor announces. Runs under node.mu. */
 static void on_inventory(void *ctx, const struct identity *neighbor,
 			 const struct range_list *list)
 {
@@ -64,7 +70,7 @@ static void on_inventory(void *ctx, const struct identity *neighbor,
 			s->by_survivor |= survivor;
 			s->by_other |= !survivor;
 			if (survivor)
-				widen(&s->announced[i], &v[i], r);
+				extend_span(&s->announced[i], &v[i], r);
 		}
 	}
 	mutex_unlock(&s->mu);
@@ -99,10 +105,10 @@ bool survivors_seek(struct survivors *s, int64_t now_ms, bool dialing)
 	return needed && now_ms - s->dialing_ms < DIAL_WAIT_MS;
 }
 
-/* --- the files --- */
+/* --- the files hooks.neighbors and hooks.retired --- */
 
-static void retire(struct survivors *s, const struct identity *run,
-		   uint64_t first, uint64_t last)
+static void exclude_from_replay(struct survivors *s, const struct identity *run,
+				uint64_t first, uint64_t last)
 {
 	if (first <= last)
 		checkpoint_add(&s->retired,
@@ -112,7 +118,7 @@ static void retire(struct survivors *s, const struct identity *run,
 /* Retires the messages that no survivor has announced. Otherwise the current
  * neighbors, which have them from their journals, would count as survivors at
  * the next start and replay them. */
-static void retire_unannounced(struct survivors *s)
+static void exclude_unannounced(struct survivors *s)
 {
 	size_t n;
 	const struct range *v = ranges_of(&s->replayable, &n);
@@ -122,17 +128,18 @@ static void retire_unannounced(struct survivors *s)
 		struct span kept = s->announced[i];
 
 		if (kept.first == 0) {
-			retire(s, &v[i].run, v[i].first, v[i].last);
+			exclude_from_replay(s, &v[i].run, v[i].first,
+					    v[i].last);
 			continue;
 		}
-		retire(s, &v[i].run, v[i].first, kept.first - 1);
-		retire(s, &v[i].run, kept.last + 1, v[i].last);
+		exclude_from_replay(s, &v[i].run, v[i].first, kept.first - 1);
+		exclude_from_replay(s, &v[i].run, kept.last + 1, v[i].last);
 	}
 	mutex_unlock(&s->mu);
 }
 
-static bool are_saved(const struct survivors *s, const struct neighbor *v,
-		      size_t n)
+static bool are_neighbors_saved(const struct survivors *s,
+				const struct neighbor *v, size_t n)
 {
 	bool same = n == s->saved_count;
 
@@ -146,12 +153,13 @@ void survivors_save(struct survivors *s)
 	struct neighbor v[LINK_SLOTS];
 	size_t n = hub_neighbors(s->hub, v);
 
-	if (n == 0 || are_saved(s, v, n))
+	if (n == 0 || are_neighbors_saved(s, v, n))
 		return;
 	if (!s->decided)
-		retire_unannounced(s);
+		exclude_unannounced(s);
 	s->decided = true;
-	/* The retired messages must be on disk before the new neighbors. */
+	/* Sync the retired messages before saving the new neighbors. Otherwise,
+	 * after a crash, those neighbors could cause their replay. */
 	if (s->retired.unwritten.len > 0)
 		checkpoint_sync(&s->retired);
 	if (s->retired.failed)
@@ -166,7 +174,7 @@ void survivors_save(struct survivors *s)
 
 /* Reads the former neighbors, which the file lists oldest first, and adds the
  * origins of the handled messages. */
-static enum err load_runs(struct survivors *s)
+static enum err load_known_peers(struct survivors *s)
 {
 	enum err e = checkpoint_open(&s->neighbors, &s->runs, NULL);
 	size_t n;
@@ -210,7 +218,7 @@ enum err survivors_open(struct survivors **out, struct hub *hub,
 	s->retired.name = "hooks.retired";
 	mutex_init(&s->mu);
 	buf_add(&s->handled, handled->data, handled->len);
-	if (s->handled.failed || load_runs(s) != ERR_OK ||
+	if (s->handled.failed || load_known_peers(s) != ERR_OK ||
 	    load_replayable(s) != ERR_OK) {
 		survivors_close(s);
 		return ERR_NOMEM;

@@ -1,9 +1,10 @@
-/* Implements [hooks] replay = survivors: a handled message runs again only if
- * a neighbor that stayed up announces it (seedpeer.ini(5)).
+/* Implements [hooks] replay = survivors: after a restart, the hook runs again
+ * for a handled message only if a neighbor that stayed up announces it
+ * (seedpeer.ini(5)). Other handled messages are "retired", and never replayed.
  *
- * A survivor is a run that an earlier run of this daemon was linked to, or
- * handled a message of. No clocks are compared. Calls need feed.mu, except for
- * the first and the last. */
+ * A survivor is a peer process that this daemon was linked to, or handled a
+ * message from, before the restart. No clocks are compared. The caller holds
+ * feed.mu, except for survivors_open and survivors_close. */
 #ifndef HOOKS_SURVIVORS_H
 #define HOOKS_SURVIVORS_H
 
@@ -12,21 +13,23 @@
 
 struct survivors;
 
-/* Loads the files and starts to read the neighbors' inventories. `like` is the
- * template for the files, and `handled` a range set. from_now: the inventories
- * have passed, so nothing is retired. ERR_NOMEM. */
+/* Loads the saved state, and starts to observe which messages neighbors
+ * announce. `like` is the template for the checkpoint files, and `handled` a
+ * range set. With from_now the announcements are already over, so no message is
+ * retired. Returns ERR_NOMEM on failure. */
 enum err MUST_CHECK survivors_open(struct survivors **out, struct hub *hub,
 				   const struct checkpoint *like,
 				   const struct buf *handled, bool from_now);
 /* Returns whether the hook is to run for this single message. */
 bool survivors_allow(struct survivors *s, const struct range *message);
-/* Dials former neighbors once, if only other peers announce handled messages.
- * Returns whether to wait for them. dialing: a dial was pending just before. */
+/* Dials former neighbors once, if only new peers announce handled messages.
+ * Returns whether to wait for them. `dialing` says that a dial is pending. */
 bool survivors_seek(struct survivors *s, int64_t now_ms, bool dialing);
-/* Saves the current neighbors. The first time, it retires the messages that no
- * survivor has announced, so call it only after the backlog has arrived. */
+/* Saves the current neighbors. The first save also excludes from future replays
+ * the messages that no survivor has announced, so call it only after the
+ * backlog has arrived. */
 void survivors_save(struct survivors *s);
-/* Frees it. NULL is fine. */
+/* Closes the files and frees the state. Accepts NULL. */
 void survivors_close(struct survivors *s);
 
 #endif

@@ -1,5 +1,6 @@
-/* Handles the rows of values.db that an earlier release has stored and the
- * table does not admit, and keeps the table's doubts across restarts. */
+/* Drops the rows of values.db that an earlier release stored and this one
+ * rejects, such as unsigned records of owned keys. Also saves the list of keys
+ * in doubt (core/values/table/doubts.h) across restarts. */
 #include "engine/values/values_impl.h"
 
 #include "engine/delivery/value_format.h"
@@ -32,7 +33,8 @@ bool dropped_take_row(struct values *v, struct value_table *t,
 	if (!stray && (r->sealed || !is_owned_key(r->key)))
 		return false;
 	buf_add(&d->rows, r->encoded.at, r->encoded.n);
-	/* It may have replaced the row of a file, and the hook's mark in it. */
+	/* A stray row may have overwritten a file's row, including its hook
+	 * mark. */
 	v->disk.file.lost_rows |= stray;
 	if (stray || !table_would_take(t, r))
 		return true;
@@ -45,7 +47,7 @@ bool dropped_take_row(struct values *v, struct value_table *t,
 	return true;
 }
 
-/* --- the doubts --- */
+/* --- saving the keys in doubt --- */
 
 enum err dropped_open(struct values *v)
 {
@@ -69,9 +71,10 @@ enum err dropped_open(struct values *v)
 	return ERR_OK;
 }
 
-/* Copies the lines that the file lacks. It is rewritten once in each run, which
- * removes an unfinished line. Returns whether there are any doubts. */
-static bool copy_doubts(struct values *v, struct buf *lines)
+/* Copies the lines that DOUBTS_FILE lacks, and returns whether any key is in
+ * doubt. After a start it copies all, so that a rewrite removes any torn
+ * line. */
+static bool copy_unsaved_doubts(struct values *v, struct buf *lines)
 {
 	struct dropped *d = &v->dropped;
 	const struct doubts *doubts = &hub_lock_values(v->me->hub)->doubts;
@@ -95,7 +98,7 @@ bool dropped_save_doubts(struct values *v)
 
 	if (clock_ms() < d->retry_ms && !v->closing)
 		return false;
-	if (!copy_doubts(v, &lines) && d->has_file)
+	if (!copy_unsaved_doubts(v, &lines) && d->has_file)
 		d->has_file = unlink(state_path(d->state, DOUBTS_FILE)) != 0 &&
 			      errno != ENOENT;
 	if (lines.failed)
@@ -111,9 +114,9 @@ bool dropped_save_doubts(struct values *v)
 	return e == ERR_OK;
 }
 
-/* --- the rows --- */
+/* --- deleting the rejected rows --- */
 
-static enum err keep_own_writes(struct values *v)
+static enum err export_dropped_writes(struct values *v)
 {
 	struct dropped *d = &v->dropped;
 	enum err e = ERR_NOMEM;
@@ -148,7 +151,8 @@ static void log_dropped(struct values *v)
 			 d->own_keys, state_path(d->state, DROPPED_FILE));
 }
 
-/* Deletes the rows in parts, because a disk may be nearly full. */
+/* Deletes the rejected rows in several commits, as the disk may be nearly
+ * full. */
 static enum err delete_rows(struct values *v)
 {
 	struct bytes rest = bytes_of(&v->dropped.rows);
@@ -169,11 +173,11 @@ static enum err delete_rows(struct values *v)
 	return e;
 }
 
-/* A row that stays is skipped again at the next start. */
+/* A rejected row that cannot be deleted is skipped again at the next start. */
 enum err dropped_settle(struct values *v)
 {
 	struct dropped *d = &v->dropped;
-	enum err e = d->own_keys > 0 ? keep_own_writes(v) : ERR_OK;
+	enum err e = d->own_keys > 0 ? export_dropped_writes(v) : ERR_OK;
 
 	if (e != ERR_OK)
 		return e;

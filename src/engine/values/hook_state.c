@@ -11,9 +11,10 @@ void values_set_alarm(struct values *v, int64_t time_ms)
 
 static const char all_keys[] = "> " FILE_PREFIX ">";
 
-/* Marks one part of the keys. Returns whether more are left. */
-static bool rerun_part(struct hook_queue *q, const struct key_filter *f,
-		       uint64_t *position, struct rerun *out)
+/* Queues the next matching keys for a rerun. Returns whether more may be
+ * left. */
+static bool rerun_next_keys(struct hook_queue *q, const struct key_filter *f,
+			    uint64_t *position, struct rerun *out)
 {
 	int effort = SEARCH_EFFORT;
 	uint32_t slot;
@@ -40,7 +41,7 @@ struct rerun values_rerun(struct values *v, const char *filter)
 	uint64_t position = 0;
 
 	for (bool more = true; more;) {
-		more = rerun_part(values_lock_hook(v), &f, &position, &r);
+		more = rerun_next_keys(values_lock_hook(v), &f, &position, &r);
 		values_unlock_hook(v);
 	}
 	values_notify_synced(v);

@@ -1,5 +1,6 @@
-/* Names the machine and the keys that fill a daemon, for `doctor`. It scans all
- * items. Any thread that holds no lock. */
+/* Finds the machine and the key pattern that use most of a daemon's storage,
+ * for `doctor`. It scans all items. Call it from any thread that holds no
+ * lock. */
 #ifndef VALUES_LARGEST_H
 #define VALUES_LARGEST_H
 

@@ -1,4 +1,4 @@
-/* Starts and ends the thread of the values, and reports their figures. */
+/* Starts and stops the values thread, and reports the metrics of values. */
 #include "engine/values/values_impl.h"
 
 #include "io/os/clock.h"
@@ -13,8 +13,8 @@
 #define ALONE_POLL_MS 250
 #define LOST_FILE "values.lost"
 
-/* Completes the table if no other machine exists. Returns whether that may yet
- * happen. */
+/* Marks the table as complete if no other machine exists. Returns whether the
+ * table is still incomplete, so that the check must be repeated. */
 static bool complete_if_alone(struct values *v)
 {
 	struct value_outlook o = values_outlook(v);
@@ -30,8 +30,9 @@ static bool complete_if_alone(struct values *v)
 	return false;
 }
 
-/* Ends the doubts if no other machine exists that could, and saves them. */
-static void keep_doubts(struct values *v)
+/* Saves the list of keys in doubt. The list is cleared first if no other
+ * machine exists that could have their records. */
+static void update_and_save_doubts(struct values *v)
 {
 	struct value_table *t = hub_lock_values(v->me->hub);
 	bool lone = doubts_exist(&t->doubts) && t->machines <= 1;
@@ -44,8 +45,9 @@ static void keep_doubts(struct values *v)
 	(void)dropped_save_doubts(v);
 }
 
-/* Wakes the watches if the alarm is due. Returns its time otherwise. */
-static int64_t ring_alarm(struct values *v)
+/* Wakes the watches if the alarm is due. Returns the time of a pending alarm,
+ * or INT64_MAX. */
+static int64_t fire_alarm_if_due(struct values *v)
 {
 	int64_t alarm_ms = v->alarm_ms;
 
@@ -57,7 +59,7 @@ static int64_t ring_alarm(struct values *v)
 	return INT64_MAX;
 }
 
-static void *run(void *arg)
+static void *values_thread_main(void *arg)
 {
 	struct values *v = arg;
 	bool incomplete = true;
@@ -75,13 +77,13 @@ static void *run(void *arg)
 		if (wait_ms > 0)
 			values_watch(v, &v->idle);
 		if (v->persistent) {
-			keep_doubts(v);
+			update_and_save_doubts(v);
 			due_ms = disk_work(v, closing);
 		}
 		v->busy_ms = INT64_MAX;
 		if (closing && (due_ms != 0 || v->failing))
 			return NULL;
-		alarm_ms = ring_alarm(v);
+		alarm_ms = fire_alarm_if_due(v);
 		due_ms = alarm_ms < due_ms ? alarm_ms : due_ms;
 		if (due_ms != INT64_MAX)
 			wait_ms = clock_sooner(wait_ms, clock_left(due_ms));
@@ -105,8 +107,9 @@ static void values_free(struct values *v)
 	free(v);
 }
 
-/* Tells whether content that these records have replaced may be removed. A full
- * disk may need that before it can sync them. */
+/* Returns whether file content that the changes up to `serial` have replaced
+ * may be removed: once they are synced, or if the disk fails, because a full
+ * disk may need the space first. */
 static bool may_remove_content(void *values, uint64_t serial)
 {
 	return values_sync(values, serial) || values_disk_is_failing(values);
@@ -117,9 +120,10 @@ static void on_content_change(void *values)
 	values_notify_synced(values);
 }
 
-/* Opens values.db. If it is missing although the machine is not new, a marker
- * says so across restarts, until the new file is complete. */
-static enum err open_file(struct values *v, bool used, struct buf *why)
+/* Opens values.db. If it is missing although a daemon has run here before,
+ * LOST_FILE records the loss across restarts, until the new file is
+ * complete. */
+static enum err open_values_db(struct values *v, bool used, struct buf *why)
 {
 	struct state *s = v->me->state;
 	bool lost = used && !state_has(s, "values.db");
@@ -159,13 +163,13 @@ enum err values_open(struct member *me, bool persistent, bool used,
 	e = v->wake_fd >= 0 ? ERR_OK : ERR_SYSTEM;
 	hub_observe_values(me->hub, values_notify, v);
 	if (e == ERR_OK && persistent)
-		e = open_file(v, used, why);
+		e = open_values_db(v, used, why);
 	if (e == ERR_OK && persistent)
 		e = content_start(
 			me, &(struct content_owner){ v, may_remove_content,
 						     on_content_change });
 	if (e == ERR_OK)
-		e = thread_start(&v->thread, run, v, "values");
+		e = thread_start(&v->thread, values_thread_main, v, "values");
 	if (e != ERR_OK) {
 		values_free(v);
 		return e;

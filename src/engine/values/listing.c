@@ -3,10 +3,11 @@
 #include "engine/delivery/value_format.h"
 #include "engine/member/hub/hub_values.h"
 
-/* Appends a record without data for each match, with its slot as the version.
- * Returns whether more may be left. */
-static bool scan(const struct value_table *t, uint64_t *position,
-		 struct key_filter *f, struct buf *keys)
+/* Appends each matching key as a record without data, whose version field
+ * carries the key's table slot. Returns whether more keys may be left. */
+static bool collect_matching_keys(const struct value_table *t,
+				  uint64_t *position, struct key_filter *f,
+				  struct buf *keys)
 {
 	int effort = SEARCH_EFFORT;
 	uint32_t slot;
@@ -31,7 +32,8 @@ void listing_begin(struct listing *l, struct member *me, const char *filter)
 	size_t n;
 
 	for (uint64_t position = 0; more;) {
-		more = scan(hub_lock_values(me->hub), &position, &f, &keys);
+		more = collect_matching_keys(hub_lock_values(me->hub),
+					     &position, &f, &keys);
 		hub_unlock_values(me->hub);
 	}
 	n = values_sort(bytes_of(&keys), false, &sorted);

@@ -13,8 +13,9 @@
 
 #define POLL_MS 5
 
-static void call(const struct member *me, const struct msg_value_request *q,
-		 struct value_call *c)
+static void run_request_blocking(const struct member *me,
+				 const struct msg_value_request *q,
+				 struct value_call *c)
 {
 	values_begin(c, me->values, q);
 	while (!values_poll(c, me->observer.is_ending(me->observer.ctx), NULL))
@@ -38,7 +39,7 @@ struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 	uint64_t position = 0;
 	struct value_call c;
 
-	call(me, &q, &c);
+	run_request_blocking(me, &q, &c);
 	while (me->values != NULL &&
 	       values_read(me->values, &position, c.keys, records))
 		continue;
@@ -47,8 +48,8 @@ struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 		       : c.result;
 }
 
-/* Returns the record with that key, or nothing. */
-static struct bytes select_record(struct bytes records, const char *key)
+/* Returns the encoded record that has `key`, or no bytes if there is none. */
+static struct bytes find_record_by_key(struct bytes records, const char *key)
 {
 	for (struct record r; record_next(&records, &r);)
 		if (is_same_word(key, r.key.at, r.key.n))
@@ -56,7 +57,8 @@ static struct bytes select_record(struct bytes records, const char *key)
 	return (struct bytes){ 0 };
 }
 
-/* Takes a census of the machine with that key, or of all if it is NULL. */
+/* Finds out whether the machine with `key` is live; all machines if it is
+ * NULL. */
 static struct value_result take_census(const struct member *me, const char *key,
 				       enum census_depth depth,
 				       struct snapshot_cache *cache,
@@ -74,7 +76,8 @@ static struct value_result take_census(const struct member *me, const char *key,
 	o.cache = cache;
 	if (r.status == VALUE_OK)
 		e = census_take(out, &o,
-				key != NULL ? select_record(all, key) : all,
+				key != NULL ? find_record_by_key(all, key)
+					    : all,
 				depth);
 	buf_free(&records);
 	return e == ERR_OK
@@ -96,8 +99,10 @@ struct value_result machines_recount(const struct member *me,
 	return take_census(me, NULL, CENSUS_SEARCH, cache, out);
 }
 
-/* Reports a run to all seeds. They verify that, so it harms no live member. */
-static void suspect(const struct member *me, const struct identity *id)
+/* Reports a member as dead to all seeds. They verify the report, so a live
+ * member is not harmed. */
+static void report_suspected_death(const struct member *me,
+				   const struct identity *id)
 {
 	struct effect e = { .death.seeds = UINT64_MAX };
 
@@ -122,7 +127,7 @@ static struct value_result check_absent(const struct member *me,
 		if (about_compare_names(list.members[i].about, name) != 0)
 			continue;
 		if (excluded)
-			suspect(me, &list.members[i].id);
+			report_suspected_death(me, &list.members[i].id);
 		r = value_failure(VALUE_REFUSED, "%s is a live member, at %s%s",
 				  name, addr_text(&list.members[i].id.addr).s,
 				  excluded ? "" : "; stop its daemon first");
@@ -131,7 +136,8 @@ static struct value_result check_absent(const struct member *me,
 	return r;
 }
 
-/* A machine that was forgotten before is no error, but a misspelled one is. */
+/* Forgetting a machine twice succeeds, but a name that was never known
+ * fails. */
 struct value_result machines_forget(const struct member *me, const char *name,
 				    bool excluded)
 {
@@ -153,7 +159,7 @@ struct value_result machines_forget(const struct member *me, const char *name,
 	if (!known)
 		return value_failure(VALUE_MISSING, "no machine is named %s",
 				     name);
-	call(me, &q, &c);
+	run_request_blocking(me, &q, &c);
 	if (c.result.status == VALUE_OK && forget_at_seeds(me, name) > 0)
 		(void)snprintf(c.result.reason, sizeof c.result.reason,
 			       "a seed may still remember %s, because it is "

@@ -12,14 +12,15 @@
 #define SECRETS_FILE "owner.key"
 
 struct owners {
-	bool read, present; /* the file */
+	bool read, present; /* whether owner.key was read, and exists */
 	size_t n;
 	struct owner v[KEYRING_MAX];
-	struct buf fault; /* why there is none */
+	struct buf fault; /* the reason why no secret could be loaded */
 };
 
-static void take_secrets(const struct member *me, const struct keyring *ring,
-			 const char *path, struct owners *o)
+static void load_owner_secrets(const struct member *me,
+			       const struct keyring *ring, const char *path,
+			       struct owners *o)
 {
 	for (size_t i = 0; i < ring->n && me->to_peers.keys != NULL; i++) {
 		if (!keys_have(me->to_peers.keys, &ring->v[i].id))
@@ -48,20 +49,23 @@ static void read_owners(const struct member *me, struct owners *o)
 		       me->config->peer.state_dir);
 	o->present = lstat(path, &st) == 0 || errno != ENOENT;
 	if (keys_read(path, &ring, &o->fault) == ERR_OK)
-		take_secrets(me, &ring, path, o);
+		load_owner_secrets(me, &ring, path, o);
 	keyring_wipe(&ring);
 }
 
-static void wipe(struct owners *o)
+static void wipe_owner_secrets(struct owners *o)
 {
 	buf_free(&o->fault);
 	crypto_wipe(o, sizeof *o);
 }
 
-/* Returns the owner of an owned key; or NULL, and sets *refusal. */
-static const struct owner *find(const struct member *me, struct owners *o,
-				struct plain_text key, const char *outcome,
-				struct value_result *refusal)
+/* Returns the signing secret for an owned key. If this machine lacks it,
+ * returns NULL and sets *refusal. */
+static const struct owner *find_owner_of_key(const struct member *me,
+					     struct owners *o,
+					     struct plain_text key,
+					     const char *outcome,
+					     struct value_result *refusal)
 {
 	if (!o->read)
 		read_owners(me, o);
@@ -76,8 +80,9 @@ static const struct owner *find(const struct member *me, struct owners *o,
 	return NULL;
 }
 
-/* A machine with secrets also refuses a key whose tag seems to be mistyped,
- * because every member could change it. */
+/* Returns whether writing the key needs an owner's secret. On a machine with
+ * secrets, a key with a mistyped owner tag needs one too, and so is refused:
+ * any member could change such a key. */
 static bool needs_secret(const struct member *me, struct owners *o,
 			 struct plain_text key)
 {
@@ -101,10 +106,10 @@ struct value_result values_check_owners(const struct member *me,
 
 		if (topic_key_fault(key.at, key.n) == NULL &&
 		    needs_secret(me, &o, key))
-			(void)find(me, &o, key, outcome, &result);
+			(void)find_owner_of_key(me, &o, key, outcome, &result);
 		keys += key.n + (keys[key.n] == ' ');
 	}
-	wipe(&o);
+	wipe_owner_secrets(&o);
 	return result;
 }
 
@@ -119,14 +124,15 @@ struct value_result owners_seal(const struct member *me, struct buf *records)
 	     result.status == VALUE_OK && record_next(&rest, &r);) {
 		const struct owner *owner =
 			is_owned_key(r.key)
-				? find(me, &o, r.key, NOT_WRITTEN, &result)
+				? find_owner_of_key(me, &o, r.key, NOT_WRITTEN,
+						    &result)
 				: NULL;
 
 		buf_add(&sealed, r.encoded.at, r.encoded.n);
 		if (owner != NULL)
 			owner_seal(owner, &r, &sealed);
 	}
-	wipe(&o);
+	wipe_owner_secrets(&o);
 	buf_free(records);
 	*records = sealed;
 	return sealed.failed ? value_failure(VALUE_FAILED,
@@ -147,6 +153,6 @@ enum err values_name_owners(const struct member *me, bool json, struct buf *out)
 		buf_fmt(out, "no owner's secret: %s\n", buf_said(&o.fault));
 		e = o.present ? ERR_KEY : ERR_NOT_FOUND;
 	}
-	wipe(&o);
+	wipe_owner_secrets(&o);
 	return e;
 }

@@ -5,8 +5,8 @@
 #define POSTPONED_SYNCS 60
 #define POSTPONED_MAX_MS 600000
 
-/* The first repetition is immediate, so that one slow sync of a healthy disk
- * postpones nothing. The pauses then double. */
+/* The first retry is immediate, so that one slow sync of a healthy disk
+ * postpones nothing. The pauses between retries then double. */
 int64_t scrub_postpone(struct scrub *s, int64_t slow_ms, int64_t now_ms)
 {
 	if (s->until_ms == 0)

@@ -6,14 +6,16 @@
 
 #include <stdint.h>
 
-/* Zero-initialize it. */
+/* The state of scrub_postpone. Zero-initialize it. */
 struct scrub {
-	int64_t since_ms, until_ms; /* of the postponement in progress */
+	/* When the current postponement began, and when it ends at the
+	 * latest. */
+	int64_t since_ms, until_ms;
 };
 
-/* Call it after each periodic sync, with its duration if it was slow, or else
- * 0. Returns 0 if the log is to be emptied now, or when to sync and ask again.
- */
+/* Call it after each periodic sync. slow_ms is the sync's duration if it was
+ * slow, and otherwise 0. Returns 0 if the write-ahead log is to be emptied now,
+ * or else the time at which to sync and ask again. */
 int64_t scrub_postpone(struct scrub *s, int64_t slow_ms, int64_t now_ms);
 
 #endif

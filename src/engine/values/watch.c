@@ -6,7 +6,8 @@
 #include <sys/eventfd.h>
 #include <utlist.h>
 
-/* A follower that needs more effort than this does its own search. */
+/* The limit on searching for changes that match a watch's filter. Beyond it,
+ * the watch is woken, and its owner continues the search. */
 #define WATCH_EFFORT (16 * KEY_EFFORT)
 
 void values_watch(struct values *v, struct value_watch *w)
@@ -17,7 +18,8 @@ void values_watch(struct values *v, struct value_watch *w)
 	mutex_unlock(&v->mu);
 }
 
-static void remove_locked(struct values *v, struct value_watch *w) NEEDS(v->mu)
+static void remove_watch_locked(struct values *v, struct value_watch *w)
+	NEEDS(v->mu)
 {
 	DL_DELETE(v->watches, w);
 	w->prev = NULL;
@@ -27,12 +29,14 @@ void values_unwatch(struct values *v, struct value_watch *w)
 {
 	mutex_lock(&v->mu);
 	if (w->prev != NULL)
-		remove_locked(v, w);
+		remove_watch_locked(v, w);
 	mutex_unlock(&v->mu);
 }
 
-/* Returns whether a follower has work, and otherwise advances its position. */
-static bool has_work(struct value_watch *w, const struct value_table *t)
+/* Returns whether a new change may match the watch's filter. If none is found,
+ * advances the watch's position past the changes that were searched. */
+static bool has_matching_change(struct value_watch *w,
+				const struct value_table *t)
 {
 	uint64_t at = *w->position;
 	int effort = WATCH_EFFORT;
@@ -44,8 +48,8 @@ static bool has_work(struct value_watch *w, const struct value_table *t)
 	return at < t->serial;
 }
 
-/* Wakes the watches without a filter, and with a table also the followers that
- * have work in it, or all of them. */
+/* Wakes the watches without a filter. If `t` is given, also wakes those whose
+ * filter may match a new change. `all` wakes every watch. */
 static void wake_watches(struct values *v, const struct value_table *t,
 			 bool all)
 {
@@ -53,8 +57,9 @@ static void wake_watches(struct values *v, const struct value_table *t,
 
 	mutex_lock(&v->mu);
 	DL_FOREACH_SAFE (v->watches, w, next) {
-		if (all || w->filter == NULL || (t != NULL && has_work(w, t))) {
-			remove_locked(v, w);
+		if (all || w->filter == NULL ||
+		    (t != NULL && has_matching_change(w, t))) {
+			remove_watch_locked(v, w);
 			w->wake(w->ctx);
 		}
 	}

@@ -10,26 +10,29 @@
 
 #include "wire/record.h"
 
-#define FILTER_SKETCHES 16 /* further patterns share the last */
+/* Each pattern of a filter has its own Bloom filter ("sketch"), up to this
+ * number. Further patterns share the last sketch. */
+#define FILTER_SKETCHES 16
 
 struct key_filter {
-	const char *text; /* borrowed */
+	const char *text; /* the filter's patterns; the caller owns them */
 	size_t count;
 	uint64_t sketches[FILTER_SKETCHES];
 	const char *also; /* NULL, or a filter that keys must pass too */
-	uint64_t deletions_after; /* a search skips those up to this serial */
+	/* A search skips the deletions whose serial is not above this one. */
+	uint64_t deletions_after;
 };
 
-/* Returns whether the key of a value or file has the reserved prefix. Only a
- * pattern selects such a key. */
+/* Returns whether the key of a value or file begins with "seedpeer.deploy.". An
+ * empty filter does not select such a key. */
 bool key_is_reserved(struct plain_text key);
 /* Returns whether a valid filter selects the key. An empty one selects all but
  * files and reserved keys. */
 bool key_passes(const char *filter, struct plain_text key);
 
 uint64_t key_sketch(struct plain_text key);
-/* Prepares a valid filter. Keys of machines pass only the text that consists of
- * MACHINE_MARK, which no user can give. */
+/* Compiles a valid filter. Machine records match only the special filter
+ * MACHINE_MARK, which users cannot enter. */
 struct key_filter key_filter_of(const char *text);
 bool key_filter_passes(const struct key_filter *f, struct plain_text key);
 

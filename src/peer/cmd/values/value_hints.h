@@ -11,16 +11,19 @@
  * `known` matches. */
 void hint_prefixes(const struct options *o, const char *filter,
 		   struct bytes known);
-/* Mentions files that a list omits, or a file that has the name of the key. */
+/* Prints a hint if a list omits files, or if a file has the given key's
+ * name. */
 void hint_files(const struct options *o);
 /* Warns if the value of --put is - or @FILE. */
 void hint_literal_value(const struct options *o);
-/* Warns of the first written key that only looks owned. */
+/* Warns about the first written key that resembles an owned key but is not
+ * one. */
 void hint_not_owned(const struct record *v, size_t n);
 /* Warns if some of the deleted keys belong to deployments. */
 void hint_deleted_deployments(const struct record *v, size_t n);
 /* Returns whether stdin is an export of Consul or etcd, and then prints the
- * command that converts it. line: its first line; it may read further. */
+ * command that converts it. `line` is the first line; more of stdin may be
+ * read. */
 bool hint_foreign_export(const struct options *o, const char *line);
 
 #endif

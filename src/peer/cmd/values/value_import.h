@@ -1,12 +1,12 @@
-/* Writes of many records at once. */
+/* Writes many records at once, for `put --json` and `delete --matching`. */
 #ifndef PEER_CMD_VALUE_IMPORT_H
 #define PEER_CMD_VALUE_IMPORT_H
 
 #include "engine/client/value_client.h"
 #include "io/settings/options.h"
 
-/* Each returns the exit status, and appends the stamps of its writes, unless
- * `stamps` is NULL. */
+/* Both functions return the exit status. Unless `stamps` is NULL, they append a
+ * stamp that identifies each written record, for a later confirmation. */
 
 /* Writes records with distinct keys, in as many requests as they need. */
 int import_records(struct value_client *c, const struct record *v, size_t n,

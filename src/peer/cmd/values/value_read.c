@@ -15,7 +15,7 @@ static int print_text(struct buf *text, int status)
 	return value_task_print(text, true) > 0 ? EXIT_OUTPUT : status;
 }
 
-/* --- one key --- */
+/* --- reading one key --- */
 
 static void format_value(struct buf *text, struct bytes record, bool json)
 {
@@ -29,10 +29,10 @@ static void format_value(struct buf *text, struct bytes record, bool json)
 		buf_add(text, data.at, data.n);
 }
 
-/* Appends the record that stands for a missing value: it has no writer, and
- * version 0. */
-static struct value_result use_default(const struct options *o,
-				       struct buf *records)
+/* Appends a record with the user's default for a missing value. The record has
+ * no writer, and version 0. */
+static struct value_result append_default_record(const struct options *o,
+						 struct buf *records)
 {
 	record_add(records,
 		   &(struct record){ .key = text_of(o->words[0]),
@@ -44,14 +44,14 @@ static struct value_result use_default(const struct options *o,
 }
 
 /* Prints and frees the record, if any, or the default of a missing key. */
-static int conclude_get(const struct options *o, struct value_result r,
-			struct buf *record)
+static int print_get_result(const struct options *o, struct value_result r,
+			    struct buf *record)
 {
 	struct buf text = { 0 };
 	int status;
 
 	if (r.status == VALUE_MISSING && o->fallback != NULL)
-		r = use_default(o, record);
+		r = append_default_record(o, record);
 	status = value_task_conclude(&r, o->words[0]);
 	if (record->len > 0) {
 		format_value(&text, bytes_of(record), o->json);
@@ -70,7 +70,7 @@ static int get_value(struct value_client *c, struct options *o)
 	struct buf record = { 0 };
 
 	value_client_allow_limited(c);
-	return conclude_get(o, value_client_call(c, q, &record), &record);
+	return print_get_result(o, value_client_call(c, q, &record), &record);
 }
 
 static int get_file(struct value_client *c, struct options *o)
@@ -82,7 +82,7 @@ static int get_file(struct value_client *c, struct options *o)
 	value_client_allow_limited(c);
 	status = o->mirror ? mirror_download(&f, o, &r) : download(&f, o, &r);
 	if (status == EXIT_DONE)
-		return conclude_get(o, r, &(struct buf){ 0 });
+		return print_get_result(o, r, &(struct buf){ 0 });
 	(void)value_task_conclude(&r, "");
 	return status;
 }
@@ -97,9 +97,9 @@ int command_download(struct options *o)
 	return value_task_run(o, get_file);
 }
 
-/* --- lists --- */
+/* --- listing and following keys --- */
 
-/* Prints the matching records as `format` appends them. */
+/* Asks the daemon for the matching records, and prints them with `format`. */
 static int list_records(struct value_client *c, const struct options *o,
 			void (*format)(struct buf *text, struct value_client *c,
 				       struct bytes records,
@@ -147,8 +147,8 @@ static int list_files(struct value_client *c, struct options *o)
 
 struct printer {
 	const struct options *options;
-	int status;  /* -1 while stdout works */
-	bool listed; /* the current values are printed */
+	int status;  /* the exit status, or -1 while stdout is writable */
+	bool listed; /* the initial list of values has been printed */
 };
 
 static bool print_change(void *ctx, const struct record *r)

@@ -25,7 +25,8 @@ int value_task_fail(const char *what, const char *why)
 
 static struct value_result last_warning;
 
-/* A deletion of a folder makes two writes, which may have the same warning. */
+/* Prints a warning unless it equals the previous one. Deleting a folder takes
+ * two writes, which may cause the same warning. */
 static void warn_once(const struct value_result *r)
 {
 	const char *said = value_warning(&last_warning);
@@ -67,7 +68,7 @@ int value_task_print(struct buf *b, bool flush)
 
 /* Returns stdout if it is a pipe, where poll detects a closed reader without a
  * write; otherwise -1. */
-static int watched_output(void)
+static int stdout_fd_if_pipe(void)
 {
 	struct stat st;
 
@@ -82,8 +83,8 @@ int value_task_run(struct options *o,
 		   int (*task)(struct value_client *c, struct options *o))
 {
 	struct profile profile = options_profile(o);
-	struct value_client *c =
-		value_client_new(&profile, o->follow ? watched_output() : -1);
+	struct value_client *c = value_client_new(
+		&profile, o->follow ? stdout_fd_if_pipe() : -1);
 	int status;
 
 	if (c == NULL)

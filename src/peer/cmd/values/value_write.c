@@ -13,7 +13,7 @@
 #include <errno.h>
 #include <string.h>
 
-static int confirm(struct options *o, const struct buf *stamps)
+static int confirm_writes(struct options *o, const struct buf *stamps)
 {
 	int status =
 		stamps->failed
@@ -26,23 +26,24 @@ static int confirm(struct options *o, const struct buf *stamps)
 	return status;
 }
 
-/* Ends a write with the given status: after a success, it waits for the
- * members as the options ask. Frees the stamps. */
-static int await_members(struct value_client *c, struct options *o,
-			 struct buf *stamps, int status)
+/* After a successful write, waits until the members have confirmed or applied
+ * it, if the options ask for that. Frees `stamps`, and returns the exit
+ * status. */
+static int await_confirmations(struct value_client *c, struct options *o,
+			       struct buf *stamps, int status)
 {
 	framed_close(&value_client_link(c)->conn);
 	if (status == EXIT_DONE)
 		status = o->applied && !stamps->failed
 				 ? applied_await(o, bytes_of(stamps))
-				 : confirm(o, stamps);
+				 : confirm_writes(o, stamps);
 	buf_free(stamps);
 	return status;
 }
 
 /* --- put and upload --- */
 
-static int conclude_put(const struct value_result *r, const char *key)
+static int report_put_result(const struct value_result *r, const char *key)
 {
 	int status = value_task_conclude(r, key);
 
@@ -77,7 +78,7 @@ static int write_value(struct value_client *c, const struct options *o,
 				  "%s; for more, use upload, or a key that "
 				  "begins with " FILE_PREFIX,
 				  r.reason);
-	return conclude_put(&r, o->words[0]);
+	return report_put_result(&r, o->words[0]);
 }
 
 static int put_value(struct value_client *c, struct options *o)
@@ -91,17 +92,17 @@ static int put_value(struct value_client *c, struct options *o)
 	if (status == EXIT_DONE)
 		status = write_value(c, o, bytes_of(&data), &stamps);
 	buf_free(&data);
-	return await_members(c, o, &stamps, status);
+	return await_confirmations(c, o, &stamps, status);
 }
 
-static int put_lines(struct value_client *c, struct options *o)
+static int put_json_lines(struct value_client *c, struct options *o)
 {
 	struct buf stamps = { 0 };
 	int status = import_batch(c, o, o->confirm ? &stamps : NULL);
 
 	if (status == EXIT_DONE)
 		file_mark_folders(c, &stamps);
-	return await_members(c, o, &stamps, status);
+	return await_confirmations(c, o, &stamps, status);
 }
 
 static int put_file(struct value_client *c, struct options *o)
@@ -115,13 +116,14 @@ static int put_file(struct value_client *c, struct options *o)
 	if (status != EXIT_DONE)
 		return status;
 	r = o->mirror ? mirror_upload(&f, o, &stamps) : upload(&f, o, &stamps);
-	status = conclude_put(&r, o->words[0]);
+	status = report_put_result(&r, o->words[0]);
 	if (status == EXIT_DONE && !o->mirror)
 		file_mark_folders(c, &stamps);
-	status = await_members(c, o, &stamps, status);
+	status = await_confirmations(c, o, &stamps, status);
 	if (status != EXIT_DONE)
 		return status;
-	/* Even a confirmation may have come from this machine alone. */
+	/* Wait until another machine has a copy of the content, because the
+	 * confirmation may have come from this machine alone. */
 	r = upload_await_copy(&f);
 	status = value_task_conclude(&r, "");
 	if (o->mirror && r.queued)
@@ -135,7 +137,7 @@ static int put_file(struct value_client *c, struct options *o)
 int command_put(struct options *o)
 {
 	if (options_import(o))
-		return value_task_run(o, put_lines);
+		return value_task_run(o, put_json_lines);
 	return value_task_run(o, o->content ? put_file : put_value);
 }
 
@@ -171,7 +173,7 @@ static int delete_value(struct value_client *c, struct options *o)
 	struct buf stamps = { 0 };
 	int status = delete_key(c, o, &stamps);
 
-	return await_members(c, o, &stamps, status);
+	return await_confirmations(c, o, &stamps, status);
 }
 
 static int delete_matching(struct value_client *c, struct options *o)
@@ -179,12 +181,12 @@ static int delete_matching(struct value_client *c, struct options *o)
 	struct buf stamps = { 0 };
 	int status = import_batch(c, o, o->confirm ? &stamps : NULL);
 
-	return await_members(c, o, &stamps, status);
+	return await_confirmations(c, o, &stamps, status);
 }
 
-/* Deletes the parts of a deleted folder; an ordinary file has none. */
-static int delete_parts(struct value_client *c, const struct options *o,
-			enum mirror_kind kind, struct buf *stamps)
+/* Deletes the keys that hold a deleted folder's content (its "parts"). */
+static int delete_folder_parts(struct value_client *c, const struct options *o,
+			       enum mirror_kind kind, struct buf *stamps)
 {
 	struct buf records = { 0 }, sorted = { 0 };
 	struct value_result r =
@@ -220,8 +222,8 @@ static int delete_file(struct value_client *c, struct options *o)
 		return value_task_conclude(&r, "the folder is not deleted");
 	status = delete_key(c, o, &stamps);
 	if (status == EXIT_DONE && kind != MIRROR_IS_FILE)
-		status = delete_parts(c, o, kind, &stamps);
-	return await_members(c, o, &stamps, status);
+		status = delete_folder_parts(c, o, kind, &stamps);
+	return await_confirmations(c, o, &stamps, status);
 }
 
 int command_delete(struct options *o)
