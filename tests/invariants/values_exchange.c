@@ -13,7 +13,7 @@ WRAP(exchange_link_down);
 
 /* The state before an event. */
 struct before {
-	size_t effects;
+	size_t effects, refused_links;
 	uint64_t dropped, serial;
 	bool informed, refused;
 	link_set sources, awaited, lacking, complete, postponed;
@@ -36,6 +36,7 @@ static void remember(const struct step *s, struct before *b)
 	b->serial = s->x->table.serial;
 	b->informed = s->x->informed;
 	b->refused = s->x->table.refused;
+	b->refused_links = s->x->refused_links;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		const struct value_link *l = &s->x->links[i];
 
@@ -187,6 +188,8 @@ static void check_merged(const struct step *s, const struct before *b,
 		INVARIANT(is_machine_key(r.key) ||
 			  (v->from == slot && (v->late || !(late || old))));
 	}
+	/* A refusal from before a restart counts as a link of its own. */
+	INVARIANT(!b->refused || b->refused_links > 0 || x->refused_links != 1);
 	if (b->refused || !x->table.refused)
 		return;
 	INVARIANT(x->full && l->sent_refused && x->refused_links == 1);
