@@ -115,7 +115,7 @@ enum err __wrap_table_merge(struct value_table *t, const struct record *r,
 	INVARIANT(t->serial == serial + (e == ERR_OK));
 	if (e != ERR_OK)
 		return e;
-	INVARIANT(r->version >= version);
+	INVARIANT(*out != NULL && r->version >= version);
 	INVARIANT(!t->log.failed && !t->blocks.failed);
 	check_stored(t, *out, known ? &h : NULL);
 	return e;
