@@ -1,0 +1,129 @@
+/* Invariants of a round. The thread that runs the round checks them, and reads
+ * a task's result only after its worker has finished. */
+#include "invariant.h"
+
+#include "engine/query/namesakes.h"
+#include "wire/machine.h"
+
+#include <string.h>
+
+WRAP(round_run);
+WRAP(namesake_hides_machine);
+WRAP(namesake_note_winner);
+WRAP(namesakes_release);
+
+/* A second count of the results that this thread's round has reported. */
+static _Thread_local struct recount {
+	const struct member_task *reporting;
+	bool hides_machine;
+	struct tally tally;
+	size_t unchanged;
+} recount;
+
+enum err __wrap_round_run(const struct request *q,
+			  const struct round_options *o, struct buf *lines,
+			  struct buf *summary)
+{
+	/* A request is a query, or is about messages, or is about writes. */
+	INVARIANT((q->name != NULL) + (q->range_count > 0) +
+			  (q->stamps.n > 0) <=
+		  1);
+	if (q->posts)
+		INVARIANT(q->name != NULL &&
+			  strcmp(q->name, CONFIG_QUERY_PING) == 0);
+	INVARIANT(q->sheet || !request_wants_receipts(q));
+	/* A round asks no member to keep a connection, because it closes all
+	 * that it opens. It gets at most one member list from its caller. */
+	INVARIANT(!q->keeps_call);
+	INVARIANT(q->call == NULL || !q->dialed);
+	if (q->list != NULL && !q->for_program)
+		INVARIANT(!q->keeps_list);
+	/* With --all or --machine, each round counts the absent anew. */
+	if (o->findings != NULL && request_counts_absent(q))
+		INVARIANT(o->findings->absent == 0);
+	recount = (struct recount){ 0 };
+	return __real_round_run(q, o, lines, summary);
+}
+
+/* A round calls this function first for each result that it reports. */
+bool __wrap_namesake_hides_machine(struct query_round *r,
+				   const struct member_task *t)
+{
+	const struct request *q = r->caller.request;
+	const struct member_result *result = &t->result;
+
+	INVARIANT(!t->witness && (!t->unlisted || result->answered));
+	INVARIANT(result->stays == (!t->machine && request_wants_receipts(q)));
+	if (result->outcome == OUTCOME_UNREACHABLE)
+		INVARIANT(t->pursuit.unreached);
+	if (q->lists && q->call == NULL) {
+		INVARIANT(result->settled ==
+			  (result->outcome == OUTCOME_SKIPPED));
+		INVARIANT(result->settled == result->no_daemon);
+	}
+	recount.reporting = t;
+	recount.hides_machine = __real_namesake_hides_machine(r, t);
+	return recount.hides_machine;
+}
+
+/* A task's flags agree with the member list and the known machines. */
+static void check_task(const struct query_round *r, const struct member_task *t)
+{
+	struct member_record known;
+	bool named =
+		machine_find(r->options->machines, t->listed.about, &known);
+
+	INVARIANT(t->finished && !t->reported);
+	INVARIANT(t->named == named);
+	INVARIANT(t->machine ==
+		  (named && snapshot_by_address(&t->listed, &known) == 0));
+	INVARIANT(named || !t->pursuit.moved);
+	if (t->unlisted)
+		return;
+	INVARIANT(t->witness != request_selects(r->caller.request, &t->listed));
+	INVARIANT(t->listed.state == MEMBER_ABSENT ||
+		  snapshot_find(&r->list, &t->listed.id.addr) != NULL);
+}
+
+static void check_report(const struct query_round *r,
+			 const struct member_task *t)
+{
+	const struct request *q = r->caller.request;
+	const struct member_result *result = &t->result;
+
+	/* A machine that runs only pipelines may yet return at any address. */
+	if (recount.hides_machine && request_counts_absent(q))
+		INVARIANT(!result->settled && !result->stays);
+	/* A closed port excuses no known machine, and no missing receipt. */
+	if (result->closed)
+		INVARIANT(!t->machine && !request_wants_receipts(q));
+	if (result->outcome == OUTCOME_ABSENT)
+		INVARIANT(result->member.state == MEMBER_ABSENT);
+	INVARIANT(result->list_ms == r->list_ms);
+	INVARIANT(result->replaced.count <= r->findings->replaced.count);
+	tally_add(&recount.tally, q, result->outcome);
+	recount.unchanged += result->unchanged;
+}
+
+/* A round calls this function once for each task, after any report. */
+void __wrap_namesake_note_winner(const struct query_round *r,
+				 const struct member_task *t)
+{
+	check_task(r, t);
+	if (recount.reporting == t)
+		check_report(r, t);
+	__real_namesake_note_winner(r, t);
+}
+
+/* After each pass over the tasks, the round's counters match a recount. */
+void __wrap_namesakes_release(struct query_round *r)
+{
+	size_t done = 0;
+
+	for (size_t i = 0; i < r->total; i++)
+		done += r->tasks[i].reported;
+	INVARIANT(r->done == done);
+	INVARIANT(r->unchanged == recount.unchanged);
+	INVARIANT(memcmp(&r->tally, &recount.tally, sizeof r->tally) == 0);
+	__real_namesakes_release(r);
+}
