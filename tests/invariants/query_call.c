@@ -185,12 +185,13 @@ static void check_receipt(const struct caller *c, const struct member_result *r)
 		check_counts(c, r);
 }
 
-void __wrap_receipt_ask(struct caller *c, struct waker *w, struct pursuit *p,
-			int64_t until_ms, struct member_result *r)
+void __wrap_receipt_ask(struct caller *c, struct waker *w,
+			struct dial_status *p, int64_t until_ms,
+			struct member_result *r)
 {
 	const struct request *q = c->request;
 	const struct member_task *t =
-		(void *)((char *)p - offsetof(struct member_task, pursuit));
+		(void *)((char *)p - offsetof(struct member_task, dial_status));
 
 	/* A task resumes where the member's last round has stopped. */
 	INVARIANT(t->result.passed == sheet_group_passed(q->group, &t->listed));

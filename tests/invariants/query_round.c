@@ -53,9 +53,10 @@ bool __wrap_namesake_hides_machine(struct query_round *r,
 	const struct member_result *result = &t->result;
 
 	INVARIANT(!t->witness && (!t->unlisted || result->answered));
-	INVARIANT(result->stays == (!t->machine && request_wants_receipts(q)));
+	INVARIANT(result->fixed_address ==
+		  (!t->machine && request_wants_receipts(q)));
 	if (result->outcome == OUTCOME_UNREACHABLE)
-		INVARIANT(t->pursuit.unreached);
+		INVARIANT(t->dial_status.unreached);
 	if (q->lists && q->call == NULL) {
 		INVARIANT(result->settled ==
 			  (result->outcome == OUTCOME_SKIPPED));
@@ -77,7 +78,7 @@ static void check_task(const struct query_round *r, const struct member_task *t)
 	INVARIANT(t->named == named);
 	INVARIANT(t->machine ==
 		  (named && snapshot_by_address(&t->listed, &known) == 0));
-	INVARIANT(named || !t->pursuit.moved);
+	INVARIANT(named || !t->dial_status.moved);
 	if (t->unlisted)
 		return;
 	INVARIANT(t->witness != request_selects(r->caller.request, &t->listed));
@@ -93,7 +94,7 @@ static void check_report(const struct query_round *r,
 
 	/* A machine that runs only pipelines may yet return at any address. */
 	if (recount.hides_machine && request_counts_absent(q))
-		INVARIANT(!result->settled && !result->stays);
+		INVARIANT(!result->settled && !result->fixed_address);
 	/* A closed port excuses no known machine, and no missing receipt. */
 	if (result->closed)
 		INVARIANT(!t->machine && !request_wants_receipts(q));

@@ -55,7 +55,7 @@ static void check_inherited(const struct sheet *s, const struct sheet_row *r,
 	    snapshot_by_address(r, before) != 0 ||
 	    snapshot_by_name(r, before) != 0)
 		return;
-	INVARIANT(r->twin || !before->twin);
+	INVARIANT(r->ambiguous || !before->ambiguous);
 	INVARIANT(!r->doubtful || before->doubtful);
 	INVARIANT(r->fetched.mark != 0 || before->fetched.mark == 0);
 	INVARIANT(s->progressed || r->fetched.mark == before->fetched.mark ||

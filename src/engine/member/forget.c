@@ -6,16 +6,18 @@
 #include "wire/machine.h"
 
 struct request {
-	struct job job; /* must be first */
+	/* Must be first: the job is cast back to this struct. */
+	struct job job;
 	const struct member *me;
 	struct config_seed seed;
 	const char *name;
 	bool done;
 };
 
-/* Asks one seed. An empty page of members shows the machines that it still
- * remembers, also if it ignores `forget`. */
-static void ask(struct job *job, struct waker *w, bool stopped)
+/* Asks one seed to forget the machine. The reply lists no members, but the
+ * machines that the seed still remembers, which reveals a seed that ignores
+ * `forget`. */
+static void ask_seed_to_forget(struct job *job, struct waker *w, bool stopped)
 {
 	struct request *q = (void *)job;
 	const struct config *c = q->me->config;
@@ -46,9 +48,10 @@ size_t forget_at_seeds(const struct member *me, const char *name)
 	if (pool_start(&pool, "seed-client", CONFIG_SEEDS_MAX, 0) != ERR_OK)
 		return n;
 	for (size_t i = 0; i < n; i++) {
-		all[i] = (struct request){
-			.job.run = ask, .me = me, c->seeds[i], name
-		};
+		all[i] = (struct request){ .job.run = ask_seed_to_forget,
+					   .me = me,
+					   c->seeds[i],
+					   name };
 		(void)!pool_submit(pool, &all[i].job);
 	}
 	(void)pool_wait(pool, me->observer.is_ending, me->observer.ctx);
@@ -58,8 +61,9 @@ size_t forget_at_seeds(const struct member *me, const char *name)
 	return left;
 }
 
-/* A machine may have returned since its deletion. So the deletion must be newer
- * than the remembered run, and no newer record may be on its way. */
+/* A machine may have returned since its record was deleted. So the deletion
+ * must be newer than the incarnation that the seed remembers, and no exchange
+ * of values that could bring a newer record may be in progress. */
 void forget_missed(const struct member *me, const struct config_seed *seed,
 		   const struct member_list *machines, struct waker *w)
 {
@@ -78,7 +82,7 @@ void forget_missed(const struct member *me, const struct config_seed *seed,
 
 		hub_unlock_values(me->hub);
 		if (forgotten)
-			ask(&q.job, w, false);
+			ask_seed_to_forget(&q.job, w, false);
 		going = q.done;
 	}
 }

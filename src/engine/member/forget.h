@@ -1,14 +1,16 @@
-/* Tells the seeds that a machine is forgotten (R26). It blocks. Any thread that
- * holds no lock. */
+/* Tells the seeds to forget a machine that was removed from the known machines
+ * (R26). These functions block, so the caller must hold no lock. */
 #ifndef MEMBER_FORGET_H
 #define MEMBER_FORGET_H
 
 #include "io/os/waker.h"
 #include "engine/member/member.h"
 
-/* Tells all seeds at once. Returns how many may still remember the machine. */
+/* Asks all seeds in parallel to forget the machine. Returns how many may still
+ * remember it. */
 size_t forget_at_seeds(const struct member *me, const char *name);
-/* Tells a seed which of the machines in its answer are forgotten. */
+/* Catches up a seed that has missed a `forget`: of the `machines` that it
+ * remembers, it is told to forget those whose records are deleted here. */
 void forget_missed(const struct member *me, const struct config_seed *seed,
 		   const struct member_list *machines, struct waker *w);
 

@@ -6,14 +6,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#define QUOTA_LINES 10 /* in QUOTA_MS */
+/* The most lines about duplicates, or about expired messages, in each
+ * QUOTA_MS. */
+#define QUOTA_LINES 10
 #define QUOTA_MS 60000
-#define FLOOD_LINES 10000 /* then one a millisecond; see may_log_each */
-#define ID_SHOWN 12       /* digits, as at the prompt */
-#define BINARY_SHOWN 4    /* unprintable bytes logged of a binary message */
-#define BINARY_STEP                                               \
-	24 /* bytes that are decoded first, which usually suffice \
-	    */
+/* The burst of message lines allowed before the rate is limited to one per
+ * millisecond. */
+#define FLOOD_LINES 10000
+/* How many hex digits of a message id are logged; the prompt shows as many. */
+#define ID_SHOWN 12
+/* A binary message's data is logged up to this many unprintable bytes. */
+#define BINARY_SHOWN 4
+/* Only this many bytes of a binary message are decoded at first, which usually
+ * suffices for its log line. */
+#define BINARY_STEP 24
 
 /* A string in a fixed-size array, which is faster to copy. */
 struct piece {
@@ -23,7 +29,8 @@ struct piece {
 
 struct lines {
 	struct slice v;
-	struct piece before, after; /* the text around the seq */
+	/* The text before and after the sequence number in each line. */
+	struct piece before, after;
 	bool data;
 };
 
@@ -36,8 +43,8 @@ static inline char *add_number(char *at, const struct piece *name,
 
 /* Copies binary data up to its BINARY_SHOWN-th unprintable byte, so that text
  * in another encoding stays readable and noise is cut short. */
-static size_t add_binary(const struct batch *b, uint64_t seq, char *at,
-			 size_t n)
+static size_t append_binary_preview(const struct batch *b, uint64_t seq,
+				    char *at, size_t n)
 {
 	size_t i = 0;
 
@@ -51,7 +58,8 @@ static size_t add_binary(const struct batch *b, uint64_t seq, char *at,
 	return i;
 }
 
-static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
+static size_t format_message_line(void *ctx, size_t index,
+				  char text[LOG_DETAILS_MAX])
 {
 	const struct lines *l = ctx;
 	const struct batch *b = l->v.batch;
@@ -65,16 +73,16 @@ static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
 		return (size_t)(at - text);
 	*at++ = ' ';
 	if (batch_item(b, seq)->base64_at > 0)
-		at += add_binary(b, seq, at, shown);
+		at += append_binary_preview(b, seq, at, shown);
 	else if (codec_copy_data(b, seq, at, shown))
 		at += shown;
 	return (size_t)(at - text);
 }
 
-/* Returns whether these messages get a line each. Every line costs a
- * millisecond of credit. A flood would cost a tenth of the CPU time, and rotate
- * all other lines out of the log within seconds. */
-static bool may_log_each(struct member *me, uint64_t count)
+/* Returns whether these messages get a log line each, rather than one for the
+ * batch. The rate is limited because logging a flood would take a tenth of the
+ * CPU time, and rotate all other lines out of the log within seconds. */
+static bool may_log_each_message(struct member *me, uint64_t count)
 {
 	int64_t now_ms = clock_ms(), paid_ms = me->message_lines_ms;
 
@@ -96,7 +104,7 @@ void message_log(struct member *me, const struct slice *v,
 
 	if (!log_wants(me->log, LOG_INFO))
 		return;
-	if (!may_log_each(me, slice_count(v))) {
+	if (!may_log_each_message(me, slice_count(v))) {
 		log_event(me->log, LOG_INFO, KIND_MESSAGE,
 			  from != NULL ? WAY_IN : WAY_OUT, "Messages", from,
 			  "origin=%s seq=%llu..%llu",
@@ -112,12 +120,13 @@ void message_log(struct member *me, const struct slice *v,
 		l.after.n = (size_t)snprintf(l.after.text, sizeof l.after.text,
 					     " hops=%u bytes=", v->batch->hops);
 	}
-	log_messages(me->log, from, (size_t)slice_count(v), describe, &l);
+	log_messages(me->log, from, (size_t)slice_count(v), format_message_line,
+		     &l);
 }
 
 /* Takes a line from the quota. Returns the text to end that line with, or NULL
  * if the quota is used up. */
-static const char *take_line(struct line_quota *q)
+static const char *consume_line_quota(struct line_quota *q)
 {
 	int64_t now_ms = clock_ms();
 	unsigned line;
@@ -138,7 +147,7 @@ void message_log_duplicates(struct member *me, const struct slice *v,
 	if (!log_wants(me->log, LOG_INFO))
 		return;
 	for (uint64_t seq = v->first; seq <= v->last; seq++) {
-		const char *end = take_line(&me->duplicate_lines);
+		const char *end = consume_line_quota(&me->duplicate_lines);
 
 		if (end == NULL)
 			return;
@@ -153,7 +162,7 @@ void message_log_duplicates(struct member *me, const struct slice *v,
 void message_log_expired(void *member, const struct range *r, int64_t late_ms)
 {
 	struct member *me = member;
-	const char *end = take_line(&me->expiries.lines);
+	const char *end = consume_line_quota(&me->expiries.lines);
 
 	me->expiries.count++;
 	if (end == NULL)

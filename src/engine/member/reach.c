@@ -15,41 +15,52 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define HEAD_START_MS 200 /* for each witness, before the next is asked too */
-/* The same for a seed's port, and for all witnesses together. Old ones cannot
- * tell, so the survey often comes to one that is down. */
+/* How long each seed or neighbor has to dial back before the next one is asked
+ * too. */
+#define HEAD_START_MS 200
+/* For the test of a local seed's port: the delay before the next host is asked,
+ * and the time for all of them. Both are short, because old releases cannot run
+ * this test, so it often gets as far as a host that is down. */
 #define PORT_HEAD_START_MS 20
 #define PORT_WAIT_MS 1000
 #define LOOKUP_CHECK_MS 5
-#define RETEST_MS 1000 /* between attempts of reach_retest; it doubles */
+/* The initial pause between the attempts of reach_retest. It doubles each
+ * time. */
+#define RETEST_MS 1000
 #define RETEST_MAX_MS 30000
 #define WITNESSES_MAX (CONFIG_SEEDS_MAX + LINK_SLOTS)
 
-struct survey {
+struct reach_test {
 	struct member *me;
 	const struct config *config;
 	struct keys *keys;
 	struct message request;
-	unsigned calls; /* the counter at the start */
+	/* The count of incoming connections when the test began. */
+	unsigned calls;
 	struct addr self;
-	struct addr own_seeds[CONFIG_SEEDS_MAX]; /* see own_seed */
-	bool named[CONFIG_SEEDS_MAX];            /* not given as an address */
+	/* For each seed that runs on this machine, the address at which others
+	 * dial it. */
+	struct addr own_seeds[CONFIG_SEEDS_MAX];
+	/* For each seed, whether it is configured by host name rather than by
+	 * address. */
+	bool named[CONFIG_SEEDS_MAX];
 	bool expects_call, tests_port;
 	atomic_bool seed, outbound, inbound, seed_port;
-	int64_t turn_ms; /* when the next witness is asked */
+	int64_t turn_ms; /* When to ask the next seed or neighbor. */
 };
 
-/* A seed, or else a neighbor, that is asked to call back. */
-struct witness {
+/* A host that is asked to dial this peer back: a seed, or a neighbor if `seed`
+ * is NULL. */
+struct dial_back_job {
 	struct job job;
-	struct survey *survey;
+	struct reach_test *reach_test;
 	const struct config_seed *seed;
 	struct addr addr;
-	bool own; /* a seed on this machine */
+	bool own; /* The host to ask is a seed on this machine. */
 };
 
-/* Returns whether the address is local. It asks for the route, because the
- * service's sandbox hides the interfaces. */
+/* Returns whether the address belongs to this machine. It looks up the route,
+ * because the service's sandbox hides the network interfaces. */
 static bool is_this_host(const struct addr *a, const struct addr *self)
 {
 	struct addr source;
@@ -59,8 +70,9 @@ static bool is_this_host(const struct addr *a, const struct addr *self)
 		addr_same_host(a, &source));
 }
 
-/* Returns where other machines dial the seed if it runs here, or else none. */
-static struct addr own_seed(const struct config_seed *seed)
+/* If the seed runs on this machine, returns the address at which other machines
+ * dial it. Otherwise returns a zero address. */
+static struct addr local_seed_address(const struct config_seed *seed)
 {
 	struct addr v[SOCK_RESOLVE_MAX], ipv4 = { .family = ADDR_V4 };
 	bool marked = translated_is_marked(seed);
@@ -71,9 +83,10 @@ static struct addr own_seed(const struct config_seed *seed)
 	for (struct addr *a = v; a < v + n; a++) {
 		if (marked ? addr_is_loopback(a) : !sock_is_taken(a))
 			continue;
+		/* Debian resolves a host's own name to a loopback address, so
+		 * use an outward address instead. */
 		if (a->family == ADDR_V4 && addr_is_loopback(a))
-			interfaces_outward(
-				a); /* a host's own name, on Debian */
+			interfaces_outward(a);
 		return *a;
 	}
 	return (struct addr){ 0 };
@@ -107,10 +120,10 @@ bool reach_call_back(struct member *me, const struct message *m,
 	return n > 0;
 }
 
-static void ask_witness(struct job *job, struct waker *w, bool stopped)
+static void request_dial_back(struct job *job, struct waker *w, bool stopped)
 {
-	struct witness *x = (struct witness *)job;
-	struct survey *s = x->survey;
+	struct dial_back_job *x = (struct dial_back_job *)job;
+	struct reach_test *s = x->reach_test;
 	const struct addr *self = &s->self;
 	struct greeting g = { .keys = s->keys,
 			      .role = x->seed != NULL ? CHANNEL_TO_SEED
@@ -118,8 +131,9 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 	int64_t ms = s->config->overlay.seed_timeout_ms;
 	struct dialing d = { &g, &x->addr, w, .within_ms = ms };
 	struct message list = { .type = MSG_GET_PEER_LIST }, reply = { 0 };
-	/* Through the relay, the own seed's call would pass for another host's.
-	 */
+	/* A relayed peer does not ask a seed on its own machine to dial back:
+	 * through the relay, that connection would seem to come from another
+	 * host. */
 	const struct message *m =
 		x->own && addr_is_relayed(self) ? &list : &s->request;
 	bool answered = false;
@@ -136,7 +150,9 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 			s->seed = true;
 	} else if (!stopped && !is_this_host(&x->addr, self) &&
 		   dial_open(&t, &d) == ERR_OK) {
-		s->outbound = true; /* even if it is too old to call back */
+		/* The dial proves outgoing connections, even if the neighbor is
+		 * too old to dial back. */
+		s->outbound = true;
 		answered = talk_ask(&t, m, MSG_PEER_LIST, &reply,
 				    clock_ms() + ms) == ERR_OK;
 		talk_close(&t);
@@ -151,58 +167,63 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 		s->inbound = true;
 }
 
-static bool is_proven(const struct survey *s)
+static bool has_test_succeeded(const struct reach_test *s)
 {
 	if (s->tests_port)
 		return s->seed_port;
 	return s->seed && s->outbound && (s->inbound || !s->expects_call);
 }
 
-static bool is_over(struct survey *s, int64_t end_ms)
+static bool is_test_over(struct reach_test *s, int64_t end_ms)
 {
 	const struct observer *o = &s->me->observer;
 
-	return is_proven(s) || clock_ms() >= end_ms || o->is_ending(o->ctx);
+	return has_test_succeeded(s) || clock_ms() >= end_ms ||
+	       o->is_ending(o->ctx);
 }
 
-static bool is_turn_over(void *survey)
+static bool is_next_request_due(void *reach_test)
 {
-	return is_over(survey, ((struct survey *)survey)->turn_ms);
+	return is_test_over(reach_test,
+			    ((struct reach_test *)reach_test)->turn_ms);
 }
 
-/* Asks one witness after another, until everything is proven. */
-static void ask_witnesses(struct survey *s, int64_t head_start_ms,
-			  int64_t end_ms)
+/* Asks the seeds and then the neighbors, staggered by `head_start_ms`, until
+ * the test has succeeded or `end_ms` has come. */
+static void request_dial_backs(struct reach_test *s, int64_t head_start_ms,
+			       int64_t end_ms)
 {
-	struct witness all[WITNESSES_MAX];
+	struct dial_back_job all[WITNESSES_MAX];
 	struct neighbor v[LINK_SLOTS];
 	size_t n = 0;
 	struct pool *pool;
 
 	for (size_t i = 0; i < s->config->seed_count; i++) {
-		all[n] = (struct witness){ .seed = &s->config->seeds[i],
-					   .own = !addr_is_none(
-						   &s->own_seeds[i]) };
+		all[n] = (struct dial_back_job){ .seed = &s->config->seeds[i],
+						 .own = !addr_is_none(
+							 &s->own_seeds[i]) };
 		n += !(all[n].own && s->tests_port);
 	}
 	for (size_t i = hub_neighbors(s->me->hub, v); i > 0; i--)
-		all[n++] = (struct witness){ .addr = v[i - 1].id.addr };
+		all[n++] = (struct dial_back_job){ .addr = v[i - 1].id.addr };
 	if (pool_start(&pool, "reach", WITNESSES_MAX, WITNESSES_MAX) != ERR_OK)
 		return;
-	for (size_t i = 0; i < n && !is_over(s, end_ms); i++) {
-		all[i].job.run = ask_witness;
-		all[i].survey = s;
+	for (size_t i = 0; i < n && !is_test_over(s, end_ms); i++) {
+		all[i].job.run = request_dial_back;
+		all[i].reach_test = s;
 		(void)!pool_submit(pool, &all[i].job);
 		s->turn_ms = clock_ms() + head_start_ms;
 		if (i + 1 == n || s->turn_ms > end_ms)
 			s->turn_ms = end_ms;
-		(void)pool_wait_until(pool, s->turn_ms, is_turn_over, s);
+		(void)pool_wait_until(pool, s->turn_ms, is_next_request_due, s);
 	}
 	pool_join(pool);
 }
 
-/* Has witnesses dial each seed of this machine, and appends the result. */
-static void report_seed_port(struct survey *s, int64_t wait_ms, struct buf *b)
+/* Asks other hosts to dial each seed that runs on this machine, and appends the
+ * result as a JSON field. */
+static void report_seed_port(struct reach_test *s, int64_t wait_ms,
+			     struct buf *b)
 {
 	s->request = (struct message){ .type = MSG_GET_PEER_LIST };
 	for (size_t i = 0; i < s->config->seed_count; i++) {
@@ -211,7 +232,7 @@ static void report_seed_port(struct survey *s, int64_t wait_ms, struct buf *b)
 		s->tests_port = true;
 		s->seed_port = false;
 		s->request.get_peer_list.test_seed = s->own_seeds[i];
-		ask_witnesses(s, PORT_HEAD_START_MS, clock_ms() + wait_ms);
+		request_dial_backs(s, PORT_HEAD_START_MS, clock_ms() + wait_ms);
 		if (!s->seed_port)
 			break;
 	}
@@ -220,9 +241,10 @@ static void report_seed_port(struct survey *s, int64_t wait_ms, struct buf *b)
 			s->seed_port ? "true" : "false");
 }
 
-/* Returns ERR_OK if a name of this machine's seeds, or of the others, resolves;
- * ERR_TIMEOUT while one still may; and ERR_UNKNOWN if they have no names. */
-static enum err test_names(const struct survey *s, bool own)
+/* Checks the DNS lookups of the seeds on this machine (`own`), or of the other
+ * seeds. Returns ERR_OK if any name resolves, ERR_TIMEOUT while one still may,
+ * and ERR_UNKNOWN if none of those seeds has a host name. */
+static enum err check_seed_lookups(const struct reach_test *s, bool own)
 {
 	enum err e = ERR_UNKNOWN;
 
@@ -236,35 +258,38 @@ static enum err test_names(const struct survey *s, bool own)
 	return e;
 }
 
-/* Appends whether names resolve, which remembered addresses would hide. The
- * machine's own name is often in /etc/hosts, so it counts only without others.
- */
-static void report_lookups(struct survey *s, int64_t end_ms, struct buf *b)
+/* Appends whether the seeds' host names resolve, since remembered addresses
+ * would hide a DNS failure. This machine's own name is often in /etc/hosts, so
+ * it counts only if no other seed has a name. */
+static void report_dns_lookups(struct reach_test *s, int64_t end_ms,
+			       struct buf *b)
 {
 	const struct observer *o = &s->me->observer;
-	bool own = test_names(s, false) == ERR_UNKNOWN;
+	bool own = check_seed_lookups(s, false) == ERR_UNKNOWN;
 	enum err e;
 
-	while ((e = test_names(s, own)) == ERR_TIMEOUT && clock_ms() < end_ms &&
-	       !o->is_ending(o->ctx))
+	while ((e = check_seed_lookups(s, own)) == ERR_TIMEOUT &&
+	       clock_ms() < end_ms && !o->is_ending(o->ctx))
 		poll(NULL, 0, LOOKUP_CHECK_MS);
-	/* A seed that has moved may not have been asked yet. */
+	/* A host name's new address counts only after the seed has
+	 * authenticated there, so contact such a seed now. */
 	for (size_t i = 0; i < s->config->seed_count && e != ERR_OK &&
 			   clock_ms() < end_ms && !o->is_ending(o->ctx);
 	     i++) {
-		struct witness x = { .survey = s,
-				     .seed = &s->config->seeds[i] };
+		struct dial_back_job x = { .reach_test = s,
+					   .seed = &s->config->seeds[i] };
 
 		if (lookup_result(x.seed->host) == ERR_MISLED)
-			ask_witness(&x.job, NULL, false);
-		e = test_names(s, own);
+			request_dial_back(&x.job, NULL, false);
+		e = check_seed_lookups(s, own);
 	}
 	if (e != ERR_UNKNOWN)
 		buf_fmt(b, ",\"names\":%s", e == ERR_OK ? "true" : "false");
 }
 
-/* Returns whether a seed has failed to dial this run, and no other host has
- * ever succeeded. Another call would only run into its timeout. */
+/* Returns whether a seed has failed to dial this peer, and no other host has
+ * connected since the start. Asking for another dial would then only time
+ * out. */
 static bool is_firewalled(struct member *me)
 {
 	struct addr seen_as;
@@ -273,8 +298,8 @@ static bool is_firewalled(struct member *me)
 	       !seeds_reach_me(me->seeds, &seen_as) && !addr_is_none(&seen_as);
 }
 
-/* Runs the tests, and prints the results as one object. */
-static void report_survey(struct survey *s, struct buf *b)
+/* Runs the reachability tests, and appends the results as one JSON object. */
+static void run_reachability_tests(struct reach_test *s, struct buf *b)
 {
 	int64_t began_ms = clock_ms();
 
@@ -288,23 +313,26 @@ static void report_survey(struct survey *s, struct buf *b)
 	for (size_t i = 0; i < s->config->seed_count; i++)
 		s->named[i] = lookup_restart(s->config->seeds[i].host);
 	for (size_t i = 0; i < s->config->seed_count; i++)
-		s->own_seeds[i] = own_seed(&s->config->seeds[i]);
-	ask_witnesses(s, HEAD_START_MS, INT64_MAX);
+		s->own_seeds[i] = local_seed_address(&s->config->seeds[i]);
+	request_dial_backs(s, HEAD_START_MS, INT64_MAX);
 	buf_fmt(b, "{\"seed\":%s,\"outbound\":%s,\"inbound\":%s",
 		s->seed ? "true" : "false", s->outbound ? "true" : "false",
 		s->inbound ? "true" : "false");
-	/* Falling back to the relay must not hide a closed firewall. */
+	/* Also report whether connections arrive directly, so that the fallback
+	 * to the relay does not hide a closed firewall. */
 	if (s->inbound && s->config->peer.relay != RELAY_MODE_YES)
 		buf_fmt(b, ",\"direct\":%s",
 			addr_is_relayed(&s->self) ? "false" : "true");
-	/* The time so far shows how slow the line is. */
+	/* Scale the timeout by how long the tests have taken so far, to allow
+	 * for a slow network. */
 	report_seed_port(s, PORT_WAIT_MS + 2 * (clock_ms() - began_ms), b);
-	report_lookups(s, began_ms + LOOKUP_SILENT_MS, b);
+	report_dns_lookups(s, began_ms + LOOKUP_SILENT_MS, b);
 	buf_str(b, "}\n");
 }
 
-/* Makes the peer relayed. Without the leases, the seeds would list it twice
- * until their dials of the closed port have timed out. */
+/* Switches the peer to a relayed address, and withdraws its former address from
+ * the seeds. They would otherwise list it twice until their dials of the closed
+ * port time out. */
 static void switch_to_relay(struct member *me)
 {
 	struct identity former = hub_self(me->hub), now;
@@ -316,26 +344,30 @@ static void switch_to_relay(struct member *me)
 }
 
 struct retest {
-	struct job job; /* must be first */
+	/* Must be first: the job is cast back to this struct. */
+	struct job job;
 	struct member *me;
 	bool answered;
 };
 
-/* Has the seeds dial the address, until a majority agrees. Returns whether most
- * of those that answer have got through, or no longer relay. */
-static bool is_open(struct retest *x, const struct addr *a, struct waker *w)
+/* Asks the seeds to dial address `a`, until a majority agrees. Returns true if
+ * most of the answering seeds got through, or no longer offer a relay. */
+static bool can_seeds_dial_address(struct retest *x, const struct addr *a,
+				   struct waker *w)
 {
 	struct member *me = x->me;
 	struct message m = { MSG_REGISTER,
 			     .reg = { .id = { TEST_INCARNATION, *a },
 				      .relays = true } };
-	/* The route may have moved since the start, so it chooses the source.
-	 */
+	/* Unless the address is fixed, let the kernel choose the source
+	 * address, because the route may have changed since the start. */
 	struct addr from = me->memory.learn_address
 				   ? (struct addr){ .family = a->family }
 				   : me->memory.direct;
 	struct asker as = { &me->to_seeds, .from = &from };
-	const struct config *c; /* a reload may replace it meanwhile */
+	/* The configuration is read again for each seed, because a reload may
+	 * replace it. */
+	const struct config *c;
 	size_t yes = 0, no = 0;
 
 	for (size_t i = 0; i < (c = me->config)->seed_count &&
@@ -360,8 +392,9 @@ static bool is_open(struct retest *x, const struct addr *a, struct waker *w)
 	return yes > no;
 }
 
-/* Tries the addresses in the order of a first start. */
-static void retest(struct retest *x, struct waker *w)
+/* Leaves the relay if the seeds can dial this peer. As at a first start, it
+ * tries the peer's own address, and then the one that the seeds see. */
+static void try_direct_address(struct retest *x, struct waker *w)
 {
 	struct member *me = x->me;
 	struct ev_line news = { .direct = me->memory.direct,
@@ -373,9 +406,10 @@ static void retest(struct retest *x, struct waker *w)
 	if (addr_is_none(&seen)) /* no seed has answered yet */
 		return;
 	seen.port = news.direct.port;
-	if (!is_open(x, &news.direct, w)) {
+	if (!can_seeds_dial_address(x, &news.direct, w)) {
 		if (!news.learn_address || seen.family != news.direct.family ||
-		    addr_equal(&seen, &news.direct) || !is_open(x, &seen, w))
+		    addr_equal(&seen, &news.direct) ||
+		    !can_seeds_dial_address(x, &seen, w))
 			return;
 		news.direct = seen;
 	}
@@ -395,7 +429,7 @@ static void run_retest(struct job *job, struct waker *w, bool stopped)
 	     !stopped && !x->answered &&
 	     waker_sleep(w, clock_ms() + ms) != ERR_STOPPED;
 	     ms = MIN(2 * ms, RETEST_MAX_MS))
-		retest(x, w);
+		try_direct_address(x, w);
 	free(x);
 }
 
@@ -404,7 +438,7 @@ void reach_retest_now(struct member *me, struct waker *w)
 	if (addr_is_none(&me->memory.direct) ||
 	    atomic_exchange(&me->memory.retesting, true))
 		return;
-	retest(&(struct retest){ .me = me }, w);
+	try_direct_address(&(struct retest){ .me = me }, w);
 	me->memory.retesting = false;
 }
 
@@ -425,14 +459,15 @@ enum err reach_retest(struct member *me)
 int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 {
 	struct member *me = member;
-	struct survey s = { me, me->config, .request.type = MSG_REGISTER,
-			    .calls = me->counters.calls };
+	struct reach_test s = { me, me->config, .request.type = MSG_REGISTER,
+				.calls = me->counters.calls };
 	const char *key_file = s.config->security.key_file;
 	struct prompt_request word = prompt_word(q);
 
 	if (word.bytes > 0 && !is_same_word("relay", word.text, word.bytes))
 		return prompt_fail(b, PROMPT_USAGE, "usage: reach [relay]");
-	/* The file counts, because the next start will use it. */
+	/* Test with the keys now in the key file, not the loaded ones, because
+	 * the next start will use the file. */
 	if (*key_file != '\0' && keys_open(&s.keys, key_file, b) != ERR_OK) {
 		buf_char(b, '\n');
 		return PROMPT_FAILED;
@@ -440,7 +475,7 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	relays_configure(keys_relays(s.keys), s.config, NULL);
 	if (word.bytes > 0)
 		switch_to_relay(me);
-	report_survey(&s, b);
+	run_reachability_tests(&s, b);
 	keys_close(s.keys);
 	return PROMPT_DONE;
 }

@@ -1,23 +1,29 @@
-/* Tests whether new connections to the network and from it work. Links prove
- * nothing, because they survive a new firewall. */
+/* Tests whether new outgoing and incoming connections work. Existing links do
+ * not prove that, because they survive a new firewall rule. */
 #ifndef MEMBER_REACH_H
 #define MEMBER_REACH_H
 
 #include "engine/member/report.h"
 #include "wire/message.h"
 
-/* Runs the command `reach`. It asks seeds, and then neighbors, to call back.
- * `reach relay` first makes this peer relayed, if it may be (R28). */
+/* Runs the command `reach`, which asks seeds, and then neighbors, to dial this
+ * peer back. `reach relay` first switches this peer to the seeds' relay, if
+ * that is allowed (R28). */
 int reach_report(void *member, const struct prompt_request *q, struct buf *b);
-/* Tests in the background whether a peer that has resumed its relayed address
- * can be dialed by now, and then gives it its direct address (R28). */
+/* For a peer that has restarted with its relayed address: tests in the
+ * background whether it can now be dialed directly, and if so switches to its
+ * direct address (R28). */
 enum err MUST_CHECK reach_retest(struct member *me);
-/* Runs that test once, for any relayed peer, unless such a call is running. */
+/* Tests once, in the calling thread, whether a relayed peer can be dialed
+ * directly, and if so switches to its direct address. Does nothing while
+ * another call of this function runs. */
 void reach_retest_now(struct member *me, struct waker *w);
-/* Counts a connection that began with Liveliness, if another host made it.
- * probe: it came to the port with a nonce, which only a seed's dial has. */
+/* Counts an incoming connection from another host, as evidence that this peer
+ * is reachable. `probe` says that it was a seed's direct dial, recognized by
+ * the nonce in its Liveliness frame. */
 void reach_note_call(struct member *me, const struct addr *remote, bool probe);
-/* Calls back if a neighbor asks for that. Returns false for other messages. */
+/* If `m` is a neighbor's request for a reachability test, dials that neighbor
+ * back and returns true. Otherwise returns false. */
 bool reach_call_back(struct member *me, const struct message *m,
 		     struct waker *w);
 

@@ -33,7 +33,8 @@ struct snapshot report_names(const struct member *me,
 
 void report_time(struct buf *b, int64_t wall_ms)
 {
-	buf_add(b, clock_text(wall_ms).s + 11, 8); /* of an ISO time */
+	/* Cut HH:MM:SS out of an ISO 8601 timestamp. */
+	buf_add(b, clock_text(wall_ms).s + 11, 8);
 }
 
 static void show_neighbor(struct buf *b, const struct neighbor *v,
@@ -57,8 +58,8 @@ static void show_neighbor(struct buf *b, const struct neighbor *v,
 	snapshot_label(names, &v->id.addr, true, b);
 }
 
-static void neighbor_json(struct buf *b, const struct neighbor *v,
-			  int64_t since_ms)
+static void append_neighbor_json(struct buf *b, const struct neighbor *v,
+				 int64_t since_ms)
 {
 	buf_fmt(b,
 		"{\"address\":\"%s\",\"incarnation\":%llu,\"dialed\":%s,"
@@ -72,8 +73,8 @@ static void neighbor_json(struct buf *b, const struct neighbor *v,
 	buf_str(b, addr_is_relayed(&v->id.addr) ? ",\"relayed\":true}" : "}");
 }
 
-/* Appends the line for a member without neighbors, with the seeds' reason. */
-static void show_alone(struct buf *b, struct member *me)
+/* Appends the line that says that this member has no neighbors, and why. */
+static void explain_no_neighbors(struct buf *b, struct member *me)
 {
 	const char *why = seeds_trouble(me->seeds);
 
@@ -92,14 +93,14 @@ int report_peers(void *member, const struct prompt_request *q, struct buf *b)
 	int64_t began_ms = clock_wall_ms() - clock_ms();
 
 	if (!json && n == 0)
-		show_alone(b, me);
+		explain_no_neighbors(b, me);
 	else if (!json)
 		buf_fmt(b, "%zu neighbor%s\n", n, n == 1 ? "" : "s");
 	for (size_t i = 0; i < n; i++) {
 		int64_t since_ms = began_ms + v[i].since_ms;
 
 		if (json)
-			neighbor_json(b, &v[i], since_ms);
+			append_neighbor_json(b, &v[i], since_ms);
 		else
 			show_neighbor(b, &v[i], since_ms, &names);
 		buf_char(b, '\n');
@@ -137,7 +138,8 @@ int report_members(void *member, const struct prompt_request *q,
 	return report_list(&list, q->json, out);
 }
 
-/* Returns the address of the member with that name, or none. */
+/* Returns the address of the member with that name, or a zero address if there
+ * is none. */
 static struct addr find_member(const struct member *me, const char *name,
 			       size_t n)
 {

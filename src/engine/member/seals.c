@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static bool next_owned(struct bytes *rest, struct record *r)
+static bool next_owned_record(struct bytes *rest, struct record *r)
 {
 	while (record_next(rest, r))
 		if (is_owned_key(r->key))
@@ -14,19 +14,21 @@ static bool next_owned(struct bytes *rest, struct record *r)
 	return false;
 }
 
-/* Only records that would win are worth verifying. The others cannot win later,
- * because the table only moves forward. */
-static void mark_winners(struct member *me, struct bytes rest, bool *marks)
+/* Marks the records that the table of values would accept, since only they need
+ * their signatures checked. An outdated record cannot become acceptable later,
+ * because the table only moves to newer versions. */
+static void mark_newer_records(struct member *me, struct bytes rest,
+			       bool *marks)
 {
 	const struct value_table *t = hub_lock_values(me->hub);
 
-	for (struct record r; next_owned(&rest, &r);)
+	for (struct record r; next_owned_record(&rest, &r);)
 		*marks++ = table_would_take(t, &r);
 	hub_unlock_values(me->hub);
 }
 
-static void note_refusal(struct member *me, const struct addr *from,
-			 const struct record *r)
+static void report_bad_signature(struct member *me, const struct addr *from,
+				 const struct record *r)
 {
 	char text[TOPIC_MAX + 64];
 
@@ -45,19 +47,19 @@ bool seals_verify(struct member *me, const struct addr *from,
 	struct record r;
 	size_t n = 0;
 
-	while (me->is_daemon && next_owned(&rest, &r))
+	while (me->is_daemon && next_owned_record(&rest, &r))
 		n++;
 	m->verified = n > 0 ? calloc(n, sizeof *m->verified) : NULL;
 	if (m->verified == NULL)
 		return n == 0;
-	mark_winners(me, m->records, m->verified);
+	mark_newer_records(me, m->records, m->verified);
 	rest = m->records;
-	for (bool *mark = m->verified; next_owned(&rest, &r); mark++) {
+	for (bool *mark = m->verified; next_owned_record(&rest, &r); mark++) {
 		if (!*mark)
 			continue;
 		*mark = owner_has_sealed(&r);
 		if (!*mark)
-			note_refusal(me, from, &r);
+			report_bad_signature(me, from, &r);
 	}
 	return true;
 }

@@ -10,32 +10,51 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-#define PAUSE_MS 250 /* before a tunnel is dialed again; it doubles */
+/* The initial pause before a failed tunnel is dialed again. It doubles each
+ * time. */
+#define PAUSE_MS 250
 #define PAUSE_MAX_MS 8000
-#define STAY_MS 60000  /* after a move; a name's answers may alternate */
-#define CALLS_MAX 64   /* that are being accepted */
-#define RINGS_MAX 1024 /* that wait for that */
+/* After following a seed to a new address, a tunnel stays there this long,
+ * because DNS answers may alternate. */
+#define STAY_MS 60000
+/* The most relayed connections that are being accepted at once. */
+#define CALLS_MAX 64
+/* The most relayed connections that may wait to be accepted. */
+#define RINGS_MAX 1024
 #define ACCEPT_PAUSE_MS 50
-#define ACCEPT_MS 10000 /* from the Ring */
+/* The time limit for accepting a relayed connection, from when the seed
+ * announces it. */
+#define ACCEPT_MS 10000
 
 struct tunnel {
-	struct job job; /* must be first */
+	/* Must be first: the job is cast back to this struct. */
+	struct job job;
 	struct tunnel *prev, *next;
 	struct tunnels *owner;
 	struct config_seed seed;
 	struct identity self;
-	struct addr address;  /* at which the seed has answered */
-	int64_t stay_ms;      /* until then, it follows no move of the seed */
-	bool former;          /* the seed has moved; written like `tried` */
-	atomic_bool obsolete; /* another one takes its place, if any */
-	struct addr lan[LAN_MAX]; /* as this seed says; under the lock */
+	struct addr address; /* The address at which the seed has answered. */
+	/* Until this time, the tunnel ignores changes of the seed's address. */
+	int64_t stay_ms;
+	/* The seed has moved, and this tunnel leads to its old address. The
+	 * tunnel's thread writes this under tunnels.mu. */
+	bool former;
+	/* The tunnel is replaced or no longer needed, so its thread must
+	 * end. */
+	atomic_bool obsolete;
+	/* The members that this seed sees behind the same router. Guarded by
+	 * tunnels.mu. */
+	struct addr lan[LAN_MAX];
 	size_t lan_count;
-	bool tried; /* written under the lock, by its thread */
+	/* The first attempt to connect has ended. The tunnel's thread writes
+	 * this under tunnels.mu. */
+	bool tried;
 	bool warned;
 };
 
 struct call {
-	struct job job; /* must be first */
+	/* Must be first: the job is cast back to this struct. */
+	struct job job;
 	struct member *me;
 	struct addr seed;
 	struct msg_relay ring;
@@ -46,18 +65,22 @@ struct tunnels {
 	struct member *me;
 	on_tunnel *tell;
 	on_attempt *note;
-	struct addr bound; /* the host on which the member listens */
+	struct addr bound; /* The local address on which the member listens. */
 	struct pool *threads, *calls;
-	atomic_size_t open, formers; /* working tunnels, by `former` */
-	struct mutex mu;             /* tunnels.mu; guards the rest */
+	/* The number of working tunnels to seeds' current addresses, and to
+	 * their former ones. */
+	atomic_size_t open, formers;
+	struct mutex mu; /* tunnels.mu, which guards the fields below. */
 	struct cond tried;
 	struct tunnel *tunnels;
-	atomic_bool restarted; /* a new tunnel may replace one that was down */
+	/* tunnels_restart has run, so a new tunnel may replace one that was
+	 * down, and must tell the node when it opens. */
+	atomic_bool restarted;
 	bool stopped;
 };
 
 /* Sleeps for a random time between half of `ms` and all of it. */
-static enum err back_off(struct waker *w, int64_t ms)
+static enum err sleep_with_jitter(struct waker *w, int64_t ms)
 {
 	uint8_t chance;
 
@@ -65,11 +88,12 @@ static enum err back_off(struct waker *w, int64_t ms)
 	return waker_sleep(w, clock_ms() + ms - ms / 2 * chance / UINT8_MAX);
 }
 
-/* --- calls --- */
+/* --- accepting relayed connections --- */
 
-/* Accepts a call, and gives the connection to the member's server. It retries
- * because a seed limits the new connections from one router. */
-static void accept_call(const struct call *c, struct waker *w)
+/* Accepts a relayed connection by dialing the seed, and hands the socket to the
+ * member's server. The dial is retried, because a seed limits the new
+ * connections from one router. */
+static void accept_relayed_connection(const struct call *c, struct waker *w)
 {
 	struct message accept = { .type = MSG_ACCEPT, .relay = c->ring };
 	int64_t deadline_ms = c->deadline_ms;
@@ -79,7 +103,8 @@ static void accept_call(const struct call *c, struct waker *w)
 	     talk_open(&t, &c->me->to_seeds, &c->seed, w, deadline_ms) !=
 	     ERR_OK;
 	     ms *= 2)
-		if (clock_ms() >= deadline_ms || back_off(w, ms) == ERR_STOPPED)
+		if (clock_ms() >= deadline_ms ||
+		    sleep_with_jitter(w, ms) == ERR_STOPPED)
 			return;
 	talk_post(&t, &accept);
 	talk_strip(&t);
@@ -87,22 +112,23 @@ static void accept_call(const struct call *c, struct waker *w)
 	talk_close(&t);
 }
 
-static void run_call(struct job *job, struct waker *w, bool stopped)
+static void run_accept_job(struct job *job, struct waker *w, bool stopped)
 {
 	const struct call *c = (struct call *)job;
 
 	if (!stopped && clock_ms() < c->deadline_ms)
-		accept_call(c, w);
+		accept_relayed_connection(c, w);
 	free(job);
 }
 
-static void on_ring(const struct tunnel *l, const struct msg_relay *ring)
+static void queue_incoming_call(const struct tunnel *l,
+				const struct msg_relay *ring)
 {
 	struct call *c = malloc(sizeof *c);
 
 	if (c == NULL)
 		return;
-	*c = (struct call){ .job.run = run_call,
+	*c = (struct call){ .job.run = run_accept_job,
 			    l->owner->me,
 			    l->address,
 			    *ring,
@@ -111,9 +137,9 @@ static void on_ring(const struct tunnel *l, const struct msg_relay *ring)
 		free(c);
 }
 
-/* --- one tunnel --- */
+/* --- opening and serving one tunnel --- */
 
-static void note_lan(struct tunnel *l, const struct msg_relay *m)
+static void store_lan_members(struct tunnel *l, const struct msg_relay *m)
 {
 	struct addr_list lan = m->lan;
 
@@ -128,12 +154,13 @@ static void note_lan(struct tunnel *l, const struct msg_relay *m)
 	mutex_unlock(&l->owner->mu);
 }
 
-static void add_locked(struct tunnels *r, struct tunnel model) NEEDS(r->mu);
+static void start_tunnel_locked(struct tunnels *r, struct tunnel model)
+	NEEDS(r->mu);
 
-/* Opens a tunnel to the seed's new address. This one stays while it works, for
- * callers that still have the old address, and replaces any earlier such one.
- */
-static void follow_move(struct tunnel *l)
+/* If the seed's name now resolves elsewhere, opens a second tunnel to the new
+ * address. The old tunnel stays open for callers that still use the old
+ * address; an even older one is closed. */
+static void follow_seed_address_change(struct tunnel *l)
 {
 	struct tunnels *r = l->owner;
 
@@ -151,16 +178,18 @@ static void follow_move(struct tunnel *l)
 	r->formers++;
 	r->open--;
 	if (!r->stopped && !l->obsolete)
-		add_locked(r, (struct tunnel){ .seed = l->seed,
-					       .self = l->self,
-					       .stay_ms = clock_ms() + STAY_MS,
-					       .tried = true });
+		start_tunnel_locked(
+			r, (struct tunnel){ .seed = l->seed,
+					    .self = l->self,
+					    .stay_ms = clock_ms() + STAY_MS,
+					    .tried = true });
 	mutex_unlock(&r->mu);
 }
 
-/* Pings the seed and takes its calls, until the tunnel fails or is obsolete. */
-static enum err hold_tunnel(struct tunnel *l, struct talk *t,
-			    const struct config_liveness *c)
+/* Pings the seed and accepts the connections that it announces, until the
+ * tunnel fails or is obsolete. */
+static enum err serve_tunnel(struct tunnel *l, struct talk *t,
+			     const struct config_liveness *c)
 {
 	const struct message ping = { .type = MSG_LIVELINESS };
 	int64_t dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
@@ -177,22 +206,23 @@ static enum err hold_tunnel(struct tunnel *l, struct talk *t,
 		else if (e != ERR_TIMEOUT || clock_ms() >= dead_ms)
 			return e;
 		if (e == ERR_OK && m.type == MSG_RING)
-			on_ring(l, &m.relay);
+			queue_incoming_call(l, &m.relay);
 		if (e == ERR_OK && m.type == MSG_RELAY_REPLY && m.relay.has_lan)
-			note_lan(l, &m.relay);
+			store_lan_members(l, &m.relay);
 		if (m.type == MSG_LIVELINESS || clock_ms() >= ping_ms) {
 			talk_post(t, &ping);
 			ping_ms = clock_ms() + c->interval_ms;
 		}
 		message_clear(&m);
-		follow_move(l);
+		follow_seed_address_change(l);
 	}
 	return ERR_STOPPED;
 }
 
-/* Logs the state of a tunnel, with one warning for a series of failures.
- * trouble: NULL if it is open. */
-static void note_state(struct tunnel *l, const char *trouble)
+/* Logs the state of a tunnel, with one warning for a series of failures, and
+ * wakes tunnels_await. `trouble` is the error text, or NULL if the tunnel is
+ * open. */
+static void report_tunnel_state(struct tunnel *l, const char *trouble)
 {
 	struct tunnels *r = l->owner;
 
@@ -212,23 +242,23 @@ static void note_state(struct tunnel *l, const char *trouble)
 	mutex_unlock(&r->mu);
 }
 
-static enum err follow_verdict(struct tunnel *l, struct talk *t,
-			       enum relay_verdict verdict,
-			       const struct config_liveness *c)
+static enum err handle_relay_reply(struct tunnel *l, struct talk *t,
+				   enum relay_verdict verdict,
+				   const struct config_liveness *c)
 {
 	struct tunnels *r = l->owner;
 	struct ev_line news = { l->self.addr, .taken = verdict == RELAY_TAKEN };
 	enum err e;
 
 	if (news.taken)
-		note_state(l, "another machine has the same name");
+		report_tunnel_state(l, "another machine has the same name");
 	if (news.taken || (verdict == RELAY_OK && (l->tried || r->restarted)))
 		r->tell(r->me->hub, &news);
 	if (verdict != RELAY_OK)
 		return verdict == RELAY_FULL ? ERR_FULL : ERR_NETWORK;
 	r->open++;
-	note_state(l, NULL);
-	e = hold_tunnel(l, t, c);
+	report_tunnel_state(l, NULL);
+	e = serve_tunnel(l, t, c);
 	if (l->former)
 		r->formers--;
 	else
@@ -237,8 +267,8 @@ static enum err follow_verdict(struct tunnel *l, struct talk *t,
 }
 
 /* Finds the address at which other machines of this LAN can dial the member. */
-static bool find_local(const struct tunnel *l, struct waker *w,
-		       struct addr *out)
+static bool find_lan_address(const struct tunnel *l, struct waker *w,
+			     struct addr *out)
 {
 	struct addr v[SOCK_RESOLVE_MAX];
 	size_t n;
@@ -254,8 +284,9 @@ static bool find_local(const struct tunnel *l, struct waker *w,
 	return !addr_is_wildcard(out) && !addr_is_loopback(out);
 }
 
-/* Opens the tunnel and holds it. Returns for how long it was open. */
-static int64_t use_tunnel(struct tunnel *l, struct waker *w)
+/* Opens the tunnel, and serves it until it ends. Returns how many milliseconds
+ * it was open. */
+static int64_t open_and_serve_tunnel(struct tunnel *l, struct waker *w)
 {
 	struct member *me = l->owner->me;
 	struct config_liveness liveness = me->config->liveness;
@@ -266,7 +297,7 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 	enum err e;
 
 	listen.relay.id = l->self;
-	listen.relay.has_local = find_local(l, w, &listen.relay.local);
+	listen.relay.has_local = find_lan_address(l, w, &listen.relay.local);
 	listen.relay.timeout_ms = liveness.timeout_ms;
 	listen.relay.rings = RINGS_MAX;
 	memcpy(listen.relay.network, me->config->peer.network, NETWORK_MAX);
@@ -275,19 +306,21 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 	me->tunnels->note(me->seeds, &l->seed, e);
 	if (e == ERR_OK) {
 		open_ms = -clock_ms();
-		note_lan(l, &reply.relay);
-		e = follow_verdict(l, &t, reply.relay.verdict, &liveness);
+		store_lan_members(l, &reply.relay);
+		e = handle_relay_reply(l, &t, reply.relay.verdict, &liveness);
 		open_ms += clock_ms();
-		note_lan(l, &(struct msg_relay){ 0 });
+		store_lan_members(l, &(struct msg_relay){ 0 });
 		message_clear(&reply);
 		talk_close(&t);
-		/* Neither a move nor a key rotation needs a warning. */
+		/* Do not warn if the tunnel ended because the seed has moved,
+		 * or the network key was rotated. */
 		if (l->former || e == ERR_KEY)
 			return open_ms;
 	}
 	if (e != ERR_STOPPED && !l->obsolete)
-		note_state(l, e == ERR_FULL ? "[seed] max_relayed is reached"
-					    : err_text(e));
+		report_tunnel_state(l, e == ERR_FULL
+					       ? "[seed] max_relayed is reached"
+					       : err_text(e));
 	return open_ms;
 }
 
@@ -300,12 +333,12 @@ static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 
 	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete && !l->former;
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
-		if (use_tunnel(l, w) > ms)
+		if (open_and_serve_tunnel(l, w) > ms)
 			ms = PAUSE_MS;
 		down.lan.n = tunnels_lan(r, lan);
 		if (tunnels_open(r) == 0 && down.lan.n > 0)
 			r->tell(r->me->hub, &down);
-		stopped = back_off(w, ms) == ERR_STOPPED;
+		stopped = sleep_with_jitter(w, ms) == ERR_STOPPED;
 	}
 	mutex_lock(&r->mu);
 	DL_DELETE(r->tunnels, l);
@@ -314,10 +347,11 @@ static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 	free(l);
 }
 
-/* --- all tunnels --- */
+/* --- managing the set of tunnels --- */
 
-static struct tunnel *find_locked(struct tunnels *r,
-				  const struct config_seed *seed) NEEDS(r->mu)
+static struct tunnel *find_tunnel_locked(struct tunnels *r,
+					 const struct config_seed *seed)
+	NEEDS(r->mu)
 {
 	struct tunnel *l = r->tunnels;
 
@@ -327,8 +361,10 @@ static struct tunnel *find_locked(struct tunnels *r,
 	return l;
 }
 
-/* Starts a tunnel. If that fails, the next update tries again. */
-static void add_locked(struct tunnels *r, struct tunnel model) NEEDS(r->mu)
+/* Starts a tunnel's thread. If that fails, the next tunnels_update tries
+ * again. */
+static void start_tunnel_locked(struct tunnels *r, struct tunnel model)
+	NEEDS(r->mu)
 {
 	struct tunnel *l = malloc(sizeof *l);
 
@@ -358,9 +394,10 @@ void tunnels_update(struct tunnels *r, const struct identity *self)
 		    config_seed_place(c, &l->seed) >= c->seed_count)
 			l->obsolete = true;
 	for (size_t i = 0; i < c->seed_count && relayed && !r->stopped; i++)
-		if (find_locked(r, &c->seeds[i]) == NULL)
-			add_locked(r, (struct tunnel){ .seed = c->seeds[i],
-						       .self = *self });
+		if (find_tunnel_locked(r, &c->seeds[i]) == NULL)
+			start_tunnel_locked(
+				r, (struct tunnel){ .seed = c->seeds[i],
+						    .self = *self });
 	mutex_unlock(&r->mu);
 }
 
@@ -381,7 +418,7 @@ void tunnels_await(struct tunnels *r, const struct config_seed *seed)
 	const struct tunnel *l;
 
 	mutex_lock(&r->mu);
-	while ((l = find_locked(r, seed)) != NULL && !l->tried)
+	while ((l = find_tunnel_locked(r, seed)) != NULL && !l->tried)
 		cond_wait(&r->tried, &r->mu);
 	mutex_unlock(&r->mu);
 }
@@ -408,8 +445,8 @@ size_t tunnels_open(const struct tunnels *r)
 {
 	size_t open = r != NULL ? r->open : 0;
 
-	/* A former tunnel counts only if no other works, as its seed has two.
-	 */
+	/* Tunnels to a seed's former address count only if no other tunnel
+	 * works, so that no seed is counted twice. */
 	return open == 0 && r != NULL && r->formers > 0 ? 1 : open;
 }
 

@@ -1,13 +1,17 @@
-/* Tunnels: the connections that a relayed member keeps to its seeds, so that it
- * can be called (R28). Each tunnel has a thread. */
+/* A member that cannot be dialed directly keeps a connection, a tunnel, to each
+ * seed (R28). The seed announces each caller through it with a Ring frame, and
+ * the member accepts by opening another connection to the seed. Each tunnel has
+ * a thread. */
 #ifndef MEMBER_TUNNELS_H
 #define MEMBER_TUNNELS_H
 
 #include "engine/member/member.h"
 
-/* Passes EV_LINE to the node. It is called without a lock. */
+/* A callback that tells the node about a change of a tunnel (EV_LINE). It runs
+ * without any lock held. */
 typedef void on_tunnel(struct hub *h, const struct ev_line *news);
-/* Gets the outcome of each attempt to open a tunnel, also without a lock. */
+/* A callback that gets the result of each attempt to open a tunnel. It runs
+ * without any lock held. */
 typedef void on_attempt(struct seeds *s, const struct config_seed *seed,
 			enum err e);
 
@@ -16,18 +20,20 @@ enum err MUST_CHECK tunnels_start(struct tunnels **out, struct member *me,
 /* Keeps a tunnel to each configured seed if the address is relayed, and ends
  * all other tunnels. Never blocks. */
 void tunnels_update(struct tunnels *r, const struct identity *self);
-/* Replaces all tunnels, so that none sits out its backoff. Never blocks. */
+/* Replaces all tunnels with new ones, so that failed tunnels reconnect at once
+ * instead of after their backoff. Never blocks. */
 void tunnels_restart(struct tunnels *r, const struct identity *self);
-/* Waits for the first attempt to open a tunnel to that seed, so that the seed
- * can verify a Register. */
+/* Waits until the first attempt to open a tunnel to the seed has ended. The
+ * seed needs the tunnel to verify this member's registration. */
 void tunnels_await(struct tunnels *r, const struct config_seed *seed);
-/* Returns the number of open tunnels. From here on, r may be NULL. */
+/* Returns the number of open tunnels, or 0 if `r` is NULL. */
 size_t tunnels_open(const struct tunnels *r);
-/* Copies the members that a seed sees behind the same router, which may include
- * this one; while no tunnel is open, the last known ones. Returns how many. */
+/* Copies the addresses of the members that a seed sees behind this member's
+ * router, possibly including its own, and returns their number. While no tunnel
+ * is open, the last known addresses are used. */
 size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX]);
 void tunnels_stop(struct tunnels *r);
-/* Waits for the threads, after tunnels_stop. */
+/* Waits for the tunnels' threads to end. Call tunnels_stop first. */
 void tunnels_join(struct tunnels *r);
 void tunnels_free(struct tunnels *r);
 

@@ -5,9 +5,10 @@
 #include "engine/member/seeds.h"
 #include "io/os/clock.h"
 
-/* These need a restart: the member's address and identity, the sizes of tables,
- * signing, since a run signs all of its messages or none (R18), and
- * compression, which a connection agrees on only once. */
+/* The settings that only a restart can change. They include the member's
+ * address and identity, and the sizes of tables. Signing is fixed because a
+ * process signs all of its messages or none (R18), and compression because a
+ * connection negotiates it only once. */
 static const char *const fixed[] = {
 	"peer.listen",
 	"peer.advertise",
@@ -30,7 +31,7 @@ static const char *const fixed[] = {
 
 static const char *const foreign[] = { "seed", NULL };
 
-static void spread_seed_names(void *ctx, struct config *c)
+static void expand_seed_names(void *ctx, struct config *c)
 {
 	const struct upkeep *u = ctx;
 
@@ -38,9 +39,9 @@ static void spread_seed_names(void *ctx, struct config *c)
 		seeds_spread(u->me->seeds, c);
 }
 
-/* Rejects a reload that replaces all seeds and all keys at once, which would
- * carry the store into another network. */
-static const char *check_network(void *ctx, const struct config *next)
+/* Rejects a reload that replaces all seeds and all network keys at once, which
+ * would leak the stored messages into another network. */
+static const char *check_same_network(void *ctx, const struct config *next)
 {
 	struct upkeep *u = ctx;
 	struct keys *keys = u->me->to_peers.keys;
@@ -65,8 +66,8 @@ void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o)
 	me->config = o->config;
 	u->renewal = (struct renewal){ .me = me };
 	reload_init(&u->reload, o->options, fixed, foreign);
-	u->reload.complete = spread_seed_names;
-	u->reload.objection = check_network;
+	u->reload.complete = expand_seed_names;
+	u->reload.objection = check_same_network;
 	u->reload.ctx = u;
 }
 
@@ -79,8 +80,9 @@ int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
 	return clock_sooner(memory, renewal);
 }
 
-/* A reload may remove entries of [queries], or change their order. */
-static void move_query_failures(struct member *me, const struct config *next)
+/* Moves each query's failure time to its new index, because a reload may remove
+ * or reorder the entries of [queries]. */
+static void reindex_query_failures(struct member *me, const struct config *next)
 {
 	_Atomic int64_t *failing_ms = me->counters.query_failing_ms;
 	int64_t moved_ms[CONFIG_QUERIES_MAX] = { 0 };
@@ -96,15 +98,17 @@ static void move_query_failures(struct member *me, const struct config *next)
 		failing_ms[i] = moved_ms[i];
 }
 
-static void configure(struct member *me, const struct config *c)
+static void apply_configuration(struct member *me, const struct config *c)
 {
 	if (c == NULL)
 		return;
-	if (me->hub == NULL) { /* currently a client of a daemon */
+	/* The process is currently a client of a daemon, and has no node to
+	 * reconfigure. */
+	if (me->hub == NULL) {
 		me->config = c;
 		return;
 	}
-	move_query_failures(me, c);
+	reindex_query_failures(me, c);
 	hub_configure(me->hub, c);
 	relays_configure(keys_relays(me->to_peers.keys), c, NULL);
 	server_limit(me->server, c->peer.connections_max,
@@ -121,7 +125,8 @@ void upkeep_go_on(struct upkeep *u)
 
 	u->me->accepted = company == COMPANY_NONE || company == COMPANY_OTHERS;
 	if (seeds_have_moved(u->me->seeds))
-		configure(u->me, reload_complete(&u->reload, u->me->log));
+		apply_configuration(u->me,
+				    reload_complete(&u->reload, u->me->log));
 	renewal_look(&u->renewal);
 	renewal_go_on(&u->renewal);
 	publisher_repeat_clashed(u->me);
@@ -134,7 +139,7 @@ const struct config *upkeep_reload(struct upkeep *u)
 
 	u->me->accepted = u->refused = false;
 	c = reload_read(&u->reload, u->me->log);
-	configure(u->me, c);
+	apply_configuration(u->me, c);
 	if (!u->refused)
 		renewal_reload(&u->renewal);
 	return c;

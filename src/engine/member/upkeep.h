@@ -1,6 +1,6 @@
-/* The chores of a running member that may wait for the disk: writing the state
- * file, following a changed key file, and changing the configuration. One
- * thread does them from its poll loop, holding no lock. */
+/* The maintenance tasks of a running member that may block on the disk: writing
+ * the state file, loading a changed key file, and reloading the configuration.
+ * One thread runs them from its poll loop, holding no lock. */
 #ifndef MEMBER_UPKEEP_H
 #define MEMBER_UPKEEP_H
 
@@ -15,19 +15,23 @@ struct upkeep {
 	struct member *me;
 	struct renewal renewal;
 	struct reload reload;
-	bool refused; /* the last reload described another network */
+	/* The last reload was rejected, because it would have switched to
+	 * another network. */
+	bool refused;
 };
 
-/* The profile is that of member_open. */
+/* Initializes *u. Pass the same profile as to member_open. */
 void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o);
-/* After member_start: fills in what to poll, and returns poll's timeout. */
+/* Fills in the file descriptors to poll, and returns the timeout for poll().
+ * Call it only after member_start. */
 int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS]);
 /* Does the tasks that are due; call it after each poll. */
 void upkeep_go_on(struct upkeep *u);
-/* SIGHUP: reads the configuration and the key file again. Returns the new
- * configuration for the caller's own parts, or NULL if the old one stays. */
+/* Reads the configuration and the key file again, as on SIGHUP. Returns the new
+ * configuration, for the caller to apply to its own components, or NULL if the
+ * old one stays. */
 const struct config *upkeep_reload(struct upkeep *u);
-/* After member_free: frees the configurations. */
+/* Frees the reloaded configurations. Call it after member_free. */
 void upkeep_end(struct upkeep *u);
 
 #endif

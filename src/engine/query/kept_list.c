@@ -4,13 +4,15 @@
 
 #define DEPARTED_BYTES (1024 * sizeof(struct member_record))
 
-static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* kept.mu */
+/* Guards the cache; called kept.mu in the lock order. */
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
 static struct snapshot kept[2];
 static int64_t kept_ms[2];
-static struct buf departed; /* the oldest first */
+/* The members that have left a cached list, oldest first. */
+static struct buf departed;
 
 /* Returns false when out of memory, or if there are no members. */
-static bool copy(struct snapshot *to, const struct snapshot *from)
+static bool copy_snapshot(struct snapshot *to, const struct snapshot *from)
 {
 	struct buf members = { 0 };
 
@@ -21,8 +23,8 @@ static bool copy(struct snapshot *to, const struct snapshot *from)
 	return to->members != NULL;
 }
 
-static void note_departed(const struct snapshot *before,
-			  const struct snapshot *now)
+static void record_departed_members(const struct snapshot *before,
+				    const struct snapshot *now)
 {
 	for (size_t i = 0; i < before->count; i++) {
 		const struct member_record *m = &before->members[i];
@@ -42,9 +44,9 @@ void kept_list_put(bool all, const struct snapshot *list, int64_t begun_ms)
 {
 	mutex_lock(&mu);
 	if (begun_ms >= kept_ms[all]) {
-		note_departed(&kept[all], list);
+		record_departed_members(&kept[all], list);
 		snapshot_free(&kept[all]);
-		(void)copy(&kept[all], list);
+		(void)copy_snapshot(&kept[all], list);
 		kept_ms[all] = begun_ms;
 	}
 	mutex_unlock(&mu);
@@ -55,7 +57,7 @@ bool kept_list_get(bool all, struct snapshot *out)
 	bool found;
 
 	mutex_lock(&mu);
-	found = copy(out, &kept[all]);
+	found = copy_snapshot(out, &kept[all]);
 	mutex_unlock(&mu);
 	return found;
 }

@@ -3,11 +3,13 @@
 #include "engine/roster/census.h"
 #include "wire/machine.h"
 
-/* Returns whether the name is listed at another address, of which the seeds
- * have left out the deaths; or with other tags, for which the error may suggest
- * any member. */
-static bool contradicts(const struct snapshot *list, struct selection s,
-			const struct member_record *known)
+/* Returns whether the list has the machine's name at another address, or with
+ * tags that are not selected. Both need the full list: the seeds have omitted
+ * deaths at other addresses, and the error about tags may suggest any
+ * member. */
+static bool contradicts_machine_record(const struct snapshot *list,
+				       struct selection s,
+				       const struct member_record *known)
 {
 	for (size_t i = 0; i < list->count; i++) {
 		const struct member_record *m = &list->members[i];
@@ -34,7 +36,7 @@ bool narrow_census(struct snapshot *out, const struct request *q,
 	narrow.only = &known;
 	*e = census_take(out, &narrow, machines, CENSUS_LISTED);
 	how->quiet = true;
-	if (!contradicts(out, q->selection, &known))
+	if (!contradicts_machine_record(out, q->selection, &known))
 		return true;
 	snapshot_free(out);
 	return false;

@@ -1,4 +1,5 @@
-/* The result of a member, and what its View means for it. Pure. */
+/* The outcomes of a request for one member, and the pure functions that derive
+ * them from the member's reply (a View frame). */
 #ifndef QUERY_OUTCOME_H
 #define QUERY_OUTCOME_H
 
@@ -12,28 +13,31 @@ enum outcome {
 
 struct judgement {
 	enum outcome outcome;
-	bool pending; /* asking again may change it */
+	bool pending; /* Asking the member again may change the outcome. */
 };
 
-/* Judges the view for the record with that stamp, or for all keys if it is
- * NULL. `listed` is the member that should have answered; `selected` says that
- * --tag or --machine selected it. */
+/* Returns the outcome of --applied for the write `stamp`, or for all keys if
+ * that is NULL. `listed` is the member that should have answered; `selected`
+ * says that --tag or --machine chose it. */
 struct judgement outcome_judge(const struct msg_view *v,
 			       const struct record *stamp,
 			       const struct member_record *listed,
 			       bool selected);
-/* Likewise for --confirm of writes that include a file. */
+/* Returns the outcome of --confirm for one write, if the request includes a
+ * file. */
 struct judgement outcome_judge_stored(const struct msg_view *v,
 				      const struct record *stamp,
 				      const struct member_record *listed);
-/* Likewise for --confirm of the message or the write that the Look names.
- * machine: the listed member has the name and address of a known machine. */
+/* Returns the outcome of --confirm for the message or write that `look` asked
+ * about. `machine` says that the listed member has the name and address of a
+ * known machine. */
 struct judgement outcome_judge_receipt(const struct msg_view *v,
 				       const struct msg_look *look,
 				       const struct member_record *listed,
 				       bool machine);
 const char *outcome_word(enum outcome o);
-/* Of two outcomes with that word, returns the neutral and general one. */
+/* Parses an outcome's word; OUTCOME_UNKNOWN if none matches. The ambiguous
+ * "no-hook" and "skipped" give OUTCOME_NO_HOOK and OUTCOME_SKIPPED. */
 enum outcome outcome_of(const char *word);
 
 #endif

@@ -6,10 +6,12 @@
 #include <poll.h>
 #include <sys/param.h>
 
-#define CANCEL_MS 50 /* between checks for a cancellation */
+/* How often a sleeping wait checks whether it is cancelled. */
+#define CANCEL_MS 50
 
-/* Names the member that has the smallest part of its file, if there is any. */
-static void add_slowest(const struct sheet *s, struct buf *out)
+/* Describes the pending member that has downloaded the smallest share of its
+ * file. Writes nothing if no download is incomplete. */
+static void describe_slowest_download(const struct sheet *s, struct buf *out)
 {
 	uint64_t least = 100;
 
@@ -27,7 +29,7 @@ static void add_slowest(const struct sheet *s, struct buf *out)
 	}
 }
 
-/* Shows the progress, and prints the receipts that are certain. */
+/* Updates the progress line, and prints the receipts that are final. */
 static void show_progress(struct sheet *s, const struct request *q,
 			  round_progress *show, struct buf *lines)
 {
@@ -42,7 +44,7 @@ static void show_progress(struct sheet *s, const struct request *q,
 			failed += request_weigh(q, r->outcome) ==
 				  STANDING_FAILURE;
 	}
-	add_slowest(s, &text);
+	describe_slowest_download(s, &text);
 	buf_fmt(&text, ROUND_PROGRESS ", %zu failed%s ", open, s->count, failed,
 		buf_said(&names));
 	if (request_wants_receipts(q))
@@ -52,8 +54,8 @@ static void show_progress(struct sheet *s, const struct request *q,
 	buf_free(&names);
 }
 
-/* Runs the round of a step, and replaces the results. If it fails, *why has the
- * reason, and the earlier results stay. */
+/* Runs one round, and merges its results into the wait's table. If the round
+ * fails, *why has the reason, and the earlier results stay. */
 static enum err run_round(struct wait *w, struct request *q,
 			  struct wait_step step, struct buf *why)
 {
@@ -67,7 +69,9 @@ static enum err run_round(struct wait *w, struct request *q,
 	q->group = step.everyone ? NULL : buf_said(&group);
 	q->repeat_until_ms = step.until_ms;
 	q->keeps_list = !step.relists;
-	if (!group.failed) /* or else this round is left out */
+	/* Skip this round if there was no memory to list the pending
+	 * members. */
+	if (!group.failed)
 		e = w->round(w->ctx, q, &next);
 	buf_reset(why);
 	if (e != ERR_OK) {
@@ -94,7 +98,8 @@ static enum err run_round(struct wait *w, struct request *q,
 	return e;
 }
 
-static void summarize(struct sheet *s, const struct request *q, struct buf *out)
+static void write_wait_summary(struct sheet *s, const struct request *q,
+			       struct buf *out)
 {
 	struct tally t = sheet_tally(s, q);
 	struct bytes rest = q->stamps;
@@ -123,9 +128,9 @@ static void summarize(struct sheet *s, const struct request *q, struct buf *out)
 }
 
 /* Sleeps until a round is due, or the wait is over or cancelled. */
-static struct wait_step await_step(const struct wait *w,
-				   const struct request *q,
-				   const struct snapshot_options *o)
+static struct wait_step sleep_until_next_step(const struct wait *w,
+					      const struct request *q,
+					      const struct snapshot_options *o)
 {
 	for (;;) {
 		struct wait_step step =
@@ -145,7 +150,8 @@ enum err wait_run(struct wait *w, struct request *q,
 		  struct buf *summary)
 {
 	int64_t dial_ms = o->snapshot.config->overlay.dial_timeout_ms;
-	enum err e = ERR_OK; /* of the last round of all members */
+	/* The result of the last round that asked all members. */
+	enum err e = ERR_OK;
 
 	for (;;) {
 		struct wait_step step;
@@ -153,7 +159,7 @@ enum err wait_run(struct wait *w, struct request *q,
 
 		if (o->progress != NULL && w->sheet.count > 0)
 			show_progress(&w->sheet, q, o->progress, lines);
-		step = await_step(w, q, &o->snapshot);
+		step = sleep_until_next_step(w, q, &o->snapshot);
 		if (step.action == WAIT_FINISH)
 			break;
 		q->deadline_ms = MAX(q->deadline_ms, w->state.end_ms);
@@ -165,7 +171,7 @@ enum err wait_run(struct wait *w, struct request *q,
 	}
 	if (e == ERR_OK) {
 		sheet_print(&w->sheet, &w->sheet, q, true, lines);
-		summarize(&w->sheet, q, summary);
+		write_wait_summary(&w->sheet, q, summary);
 		if (sheet_judge(&w->sheet, q) != SHEET_MET)
 			e = ERR_REFUSED;
 	}
@@ -173,22 +179,23 @@ enum err wait_run(struct wait *w, struct request *q,
 	return e;
 }
 
-static enum err run_own_round(void *options, struct request *q,
-			      struct sheet *out)
+static enum err run_round_in_process(void *options, struct request *q,
+				     struct sheet *out)
 {
 	struct round_options *o = options;
 	struct buf text = { 0 };
 	enum err e;
 
-	if (request_counts_absent(
-		    q)) { /* each round names those that still are */
+	/* Each round reports anew which machines are still absent. */
+	if (request_counts_absent(q)) {
 		buf_reset(&o->findings->absent_names);
 		o->findings->absent = 0;
 	}
 	e = round_run(q, o, &text, &out->notes);
 	if (e == ERR_OK && !sheet_read(out, &text))
 		e = ERR_SYNTAX;
-	o->snapshot.quiet = true; /* it has warned about the seeds once */
+	/* Only the first round warns about failing seeds. */
+	o->snapshot.quiet = true;
 	buf_free(&text);
 	return e;
 }
@@ -199,7 +206,7 @@ enum err wait_serve(const struct request *q, const struct round_options *o,
 	struct round_findings findings = { 0 };
 	struct round_options how = *o;
 	struct request rounds = *q;
-	struct wait w = { .round = run_own_round, .ctx = &how };
+	struct wait w = { .round = run_round_in_process, .ctx = &how };
 	enum err e;
 
 	if (q->sheet || !request_wants_receipts(q))
@@ -207,7 +214,9 @@ enum err wait_serve(const struct request *q, const struct round_options *o,
 	how.findings = &findings;
 	rounds.sheet = true;
 	wait_begin(&w.state, clock_ms(), clock_left(q->deadline_ms), 0);
-	if (q->keeps_list) /* the caller has just taken a census */
+	/* The caller has just fetched the member list, so the first round need
+	 * not. */
+	if (q->keeps_list)
 		w.state.listed_ms = w.state.sought_ms = clock_ms();
 	e = wait_run(&w, &rounds, o, lines, summary);
 	buf_free(&findings.absent_names);

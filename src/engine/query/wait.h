@@ -1,6 +1,7 @@
-/* Waits until the members have a message, a value or a file, or have applied
- * it: it runs the rounds that wait_next decides on. It blocks. The errors are
- * those of a round, and ERR_REFUSED if some member has not succeeded. */
+/* Waits until the members have received a message, a value or a file, or have
+ * applied it, by running the rounds that wait_next schedules. The functions
+ * block. They return the errors of round_run, and ERR_REFUSED if some member
+ * has not succeeded. */
 #ifndef QUERY_WAIT_H
 #define QUERY_WAIT_H
 
@@ -9,19 +10,21 @@
 
 struct wait {
 	struct wait_state state;
-	struct sheet sheet; /* the latest result of each member */
-	/* Runs one round into an empty sheet, whose notes explain a failure. */
+	struct sheet sheet; /* The latest result of each member. */
+	/* Runs one round, and stores its results in the empty table *out. On
+	 * failure, out->notes has the reason. */
 	enum err (*round)(void *ctx, struct request *q, struct sheet *out);
 	void *ctx;
 };
 
-/* Runs a wait that has begun, and frees its sheet. Of the options it uses only
- * the dial timeout, `cancelled` and `progress`. */
+/* Runs rounds until the wait is over, and then frees the table of results. Call
+ * wait_begin first. Of the options, only the dial timeout, `cancelled` and
+ * `progress` are used. */
 enum err wait_run(struct wait *w, struct request *q,
 		  const struct round_options *o, struct buf *lines,
 		  struct buf *summary);
-/* Serves any request in this process: it waits for receipts until the deadline
- * and any overtime, and otherwise runs one round. */
+/* Carries out a request in this process. For receipts, it repeats rounds until
+ * all have arrived or the time is up. Any other request takes one round. */
 enum err wait_serve(const struct request *q, const struct round_options *o,
 		    struct buf *lines, struct buf *summary);
 

@@ -3,18 +3,31 @@
 #include <sys/param.h>
 
 #define ROUND_MAX_MS 8000
-#define FILES_ROUND_MS 1000 /* short enough to show their progress */
-/* From the start of one round to that of the next; it doubles. */
+/* Rounds about files can be this short, so that the progress line stays
+ * current. */
+#define FILES_ROUND_MS 1000
+/* The initial interval between the starts of two rounds. It doubles with each
+ * round. */
 #define PACE_FIRST_MS 125
 #define PACE_DOUBLINGS 5
-#define SPREAD_MS 50      /* for a write to reach 100 members */
-#define YIELD_MS 50       /* lets other clients delegate their requests */
-#define FRESH_MS 200      /* an answer or a list of this age is still current */
-#define SLOW_LIST_MS 1000 /* beyond this, the members are probably far away */
-#define RELIST_MIN_MS 3500 /* between searches for a lost member */
+#define SPREAD_MS 50 /* The time that a write needs to reach 100 members. */
+/* A pause between rounds, so that the daemon can serve other commands'
+ * requests. */
+#define YIELD_MS 50
+/* An answer or a member list of this age still counts as current. */
+#define FRESH_MS 200
+/* If fetching the member list takes longer, the members are probably far
+ * away. */
+#define SLOW_LIST_MS 1000
+/* The shortest interval between fetches of the member list in search of an
+ * unreachable member. */
+#define RELIST_MIN_MS 3500
 #define RELIST_MAX_MS 60000
-#define RATE_MIN_MS 1000 /* over a shorter time, a burst passes for a rate */
-#define MOVE_MS 500      /* a change of address looks like an absence (R28) */
+/* A transfer rate is measured over at least this time, so that a short burst
+ * does not count as a high rate. */
+#define RATE_MIN_MS 1000
+/* A machine that changes its address may look absent for this long (R28). */
+#define MOVE_MS 500
 
 void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
 		int64_t spent_ms)
@@ -25,15 +38,17 @@ void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
 		    MAX(wait_ms - spent_ms, MIN(wait_ms, REQUEST_ROUND_MS));
 }
 
-/* Returns the time to allow for a census or a round; 0 if they are quick. */
-static int64_t lead_ms(const struct wait_state *w)
+/* Returns the time to reserve for fetching the member list or for a round on a
+ * slow network; 0 on a fast one. */
+static int64_t slow_network_margin_ms(const struct wait_state *w)
 {
 	return w->list_ms > SLOW_LIST_MS ? w->list_ms : 0;
 }
 
-/* Returns the length of the longest round. The progress of a file is seen only
- * between rounds, and must restart --wait before it ends. */
-static int64_t longest_ms(const struct wait_state *w, const struct request *q)
+/* Returns how long a round may last. Rounds about files are shorter, because a
+ * download's progress is seen only between rounds, and must restart --wait
+ * before that expires. */
+static int64_t max_round_ms(const struct wait_state *w, const struct request *q)
 {
 	if (!records_have_file(q->stamps))
 		return ROUND_MAX_MS;
@@ -42,7 +57,7 @@ static int64_t longest_ms(const struct wait_state *w, const struct request *q)
 		       : MIN(MAX(w->wait_ms / 4, FILES_ROUND_MS), ROUND_MAX_MS);
 }
 
-static bool has_lost(const struct sheet *s)
+static bool has_unreachable_member(const struct sheet *s)
 {
 	for (size_t i = 0; i < s->count; i++)
 		if (s->rows[i].lost && !s->rows[i].settled)
@@ -50,15 +65,16 @@ static bool has_lost(const struct sheet *s)
 	return false;
 }
 
-/* Returns whether the list is too old for a success. A new one would take, and
- * so be behind by, as long as the last one took. */
-static bool is_stale(const struct wait_state *w, int64_t now_ms)
+/* Returns whether the member list is too old to declare success. The duration
+ * of the last fetch is tolerated, because a new list would be that old on
+ * arrival too. */
+static bool is_member_list_stale(const struct wait_state *w, int64_t now_ms)
 {
 	return now_ms > w->listed_ms + w->list_ms + FRESH_MS;
 }
 
-static bool is_over(const struct wait_state *w, int64_t now_ms,
-		    const struct request *q, const struct sheet *s)
+static bool is_wait_over(const struct wait_state *w, int64_t now_ms,
+			 const struct request *q, const struct sheet *s)
 {
 	if (w->failed && s->count == 0)
 		return true;
@@ -73,12 +89,13 @@ static bool is_over(const struct wait_state *w, int64_t now_ms,
 		!records_have_file(q->stamps));
 }
 
-/* Returns whether a round needs a new census. A round of all members does if
- * the list is stale. Other rounds only look for lost members, less often as the
- * wait goes on. Only for a success, or for a machine that has vanished, may a
- * slow census overrun --wait. */
-static bool needs_census(const struct wait_state *w, int64_t now_ms,
-			 bool everyone, bool succeeds, const struct sheet *s)
+/* Returns whether a round must fetch the member list again. A round of all
+ * members does if the list is stale. Other rounds do so only to find
+ * unreachable members, less often as the wait goes on. A slow fetch may overrun
+ * --wait only to confirm a success, or to find a newly absent machine. */
+static bool needs_new_member_list(const struct wait_state *w, int64_t now_ms,
+				  bool everyone, bool succeeds,
+				  const struct sheet *s)
 {
 	int64_t age_ms = now_ms - w->sought_ms - 2 * (int64_t)w->list_ms;
 	int64_t pause_ms = MIN(now_ms - w->begun_ms, w->end_ms - now_ms) / 3;
@@ -86,21 +103,23 @@ static bool needs_census(const struct wait_state *w, int64_t now_ms,
 	pause_ms = MIN(pause_ms, RELIST_MAX_MS);
 	if (w->listed_ms == 0 || (everyone && w->sought_ms < w->return_ms))
 		return true;
-	if (!succeeds && lead_ms(w) > 0 && now_ms + 2 * lead_ms(w) > w->end_ms)
+	if (!succeeds && slow_network_margin_ms(w) > 0 &&
+	    now_ms + 2 * slow_network_margin_ms(w) > w->end_ms)
 		return false;
-	return everyone ? is_stale(w, now_ms)
-			: has_lost(s) && age_ms >= MAX(pause_ms, RELIST_MIN_MS);
+	return everyone ? is_member_list_stale(w, now_ms)
+			: has_unreachable_member(s) &&
+				  age_ms >= MAX(pause_ms, RELIST_MIN_MS);
 }
 
-/* Returns when the next round may start, but at most limit_ms. */
-static int64_t due_ms(const struct wait_state *w, const struct request *q,
-		      int64_t limit_ms)
+/* Returns when the next round may start, but no later than `limit_ms`. */
+static int64_t next_round_start_ms(const struct wait_state *w,
+				   const struct request *q, int64_t limit_ms)
 {
 	int64_t pace_ms = (int64_t)PACE_FIRST_MS
 			  << MIN(w->rounds - 1, PACE_DOUBLINGS);
 
 	pace_ms = MIN(pace_ms, w->until_ms != 0 ? w->until_ms - w->asked_ms
-						: longest_ms(w, q));
+						: max_round_ms(w, q));
 	return MIN(MAX(w->asked_ms + pace_ms, w->answered_ms) + YIELD_MS,
 		   limit_ms);
 }
@@ -110,33 +129,39 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 {
 	bool checks = request_asks_states(q), first = w->rounds == 0;
 	bool settled = !first && sheet_is_settled(s);
-	/* Only final checks start later, so that none overruns by much. */
-	int64_t last_ms = w->end_ms - (checks ? lead_ms(w) : 0);
+	/* After this time only final checks start, so that a slow round does
+	 * not overrun --wait by much. */
+	int64_t last_ms = w->end_ms - (checks ? slow_network_margin_ms(w) : 0);
 	int64_t length_ms = now_ms - w->begun_ms;
 	struct wait_step step = { .action = WAIT_SLEEP };
 
-	if (!first && is_over(w, now_ms, q, s))
+	if (!first && is_wait_over(w, now_ms, q, s))
 		return (struct wait_step){ .action = WAIT_FINISH };
-	if (first) /* it has rows only after a write, which gets a head start */
+	/* Give a write time to spread before the first round. The table has
+	 * rows at this point only if members were listed before a write. */
+	if (first)
 		step.until_ms = w->begun_ms + MIN((int)s->count / 2, SPREAD_MS);
 	else if (!settled || w->checked || w->failed)
-		step.until_ms = due_ms(w, q,
-				       w->checked && w->answered_ms >= last_ms
-					       ? MAX(w->end_ms, w->return_ms)
-					       : last_ms);
+		step.until_ms = next_round_start_ms(
+			w, q,
+			w->checked && w->answered_ms >= last_ms
+				? MAX(w->end_ms, w->return_ms)
+				: last_ms);
 	if (now_ms < step.until_ms)
 		return step;
-	if (has_lost(s)) /* so that a machine is found that moves late */
+	/* Shorten the rounds toward the end, so that a machine that changes its
+	 * address late is still found. */
+	if (has_unreachable_member(s))
 		length_ms = MIN(length_ms, (w->end_ms - now_ms) / 2);
-	length_ms = MIN(MAX(length_ms, REQUEST_ROUND_MS), longest_ms(w, q));
+	length_ms = MIN(MAX(length_ms, REQUEST_ROUND_MS), max_round_ms(w, q));
 	if (checks && (settled || now_ms >= last_ms))
 		step = (struct wait_step){ WAIT_CHECK, .everyone = true };
 	else
 		step = (struct wait_step){ WAIT_ASK,
 					   MIN(now_ms + length_ms, last_ms),
 					   .everyone = first };
-	step.relists = needs_census(w, now_ms, step.everyone,
-				    sheet_judge(s, q) == SHEET_MET, s);
+	step.relists = needs_new_member_list(w, now_ms, step.everyone,
+					     sheet_judge(s, q) == SHEET_MET, s);
 	return step;
 }
 
@@ -162,8 +187,8 @@ void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 	w->until_ms = step.until_ms;
 	w->answered_ms = now_ms;
 	w->failed = s == NULL;
-	/* A first round is as good as a final check if it had no time to wait,
-	 * or no reason to. */
+	/* The first round counts as a final check if no time was left to wait
+	 * in it, or if all members promptly gave final answers. */
 	w->checked = step.action == WAIT_CHECK ||
 		     (step.everyone && s != NULL &&
 		      (asked_ms + list_ms > step.until_ms + 1 ||
@@ -175,7 +200,7 @@ void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 		w->listed_ms = asked_ms + list_ms;
 		w->list_ms = list_ms;
 	}
-	w->stale = !step.relists && is_stale(w, asked_ms);
+	w->stale = !step.relists && is_member_list_stale(w, asked_ms);
 	if (s != NULL && s->vanished && w->return_ms < w->end_ms)
 		w->return_ms = w->listed_ms + MOVE_MS;
 	if (s != NULL && s->progressed)

@@ -4,11 +4,12 @@
 
 #define WINNERS_MAX 16
 
-static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* kept.mu */
+/* Guards the cache; called kept.mu in the lock order. */
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
 static struct member_record winners[WINNERS_MAX];
 static size_t oldest;
 
-static struct member_record *slot_of(const char *about) NEEDS(mu)
+static struct member_record *find_slot_by_name(const char *about) NEEDS(mu)
 {
 	for (size_t i = 0; i < WINNERS_MAX; i++)
 		if (about_compare_names(winners[i].about, about) == 0)
@@ -21,7 +22,7 @@ void winner_note(const struct member_record *m)
 	struct member_record *slot;
 
 	mutex_lock(&mu);
-	slot = slot_of(m->about);
+	slot = find_slot_by_name(m->about);
 	if (slot == NULL)
 		slot = &winners[oldest++ % WINNERS_MAX];
 	*slot = *m;
@@ -33,7 +34,7 @@ bool winner_find(const char *name, struct member_record *out)
 	const struct member_record *slot;
 
 	mutex_lock(&mu);
-	slot = slot_of(name);
+	slot = find_slot_by_name(name);
 	if (slot != NULL)
 		*out = *slot;
 	mutex_unlock(&mu);
@@ -45,7 +46,7 @@ void winner_forget(const char *name)
 	struct member_record *slot;
 
 	mutex_lock(&mu);
-	slot = slot_of(name);
+	slot = find_slot_by_name(name);
 	if (slot != NULL)
 		*slot->about = '\0';
 	mutex_unlock(&mu);

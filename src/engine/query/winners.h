@@ -1,5 +1,7 @@
-/* A winner is the only run that has proven a reserved name beside a namesake.
- * Later calls dial it without a census. Any thread. */
+/* If several members use a reserved name and exactly one daemon proves its
+ * right to it, that daemon is the name's winner. This cache lets later calls
+ * dial the winner without fetching the member list. The functions are
+ * thread-safe. */
 #ifndef QUERY_WINNERS_H
 #define QUERY_WINNERS_H
 

@@ -9,13 +9,20 @@
 
 #include <stdlib.h>
 
-#define SEEDS_MS 350   /* wait for the seeds, if machines can be probed */
-#define CONNECT_MS 300 /* for an address that no member is linked to */
-#define LINKED_MS 1000 /* for the others */
-#define ABSENT_MS 4000 /* for all absent machines, with CENSUS_SEARCH */
-#define CONFIRMED_MS                                            \
-	3600000 /* between searches, while the list is the same \
-		 */
+/* How long to wait for the seeds if the known machines can be probed
+ * instead. */
+#define SEEDS_MS 350
+/* The timeout for probing an address from the member list or a machine's
+ * record. */
+#define CONNECT_MS 300
+/* The timeout for probing an address that a member has named as its
+ * neighbor. */
+#define LINKED_MS 1000
+/* With CENSUS_SEARCH, no further absent machine is probed after this time. */
+#define ABSENT_MS 4000
+/* The interval between searches for missing machines while the member list
+ * stays the same. */
+#define CONFIRMED_MS 3600000
 #define PROBES_AT_ONCE 128
 #define PROBES_MAX 65536
 #define NAMES_SHOWN 10
@@ -32,41 +39,50 @@ struct census {
 	int64_t dial_ms;
 	enum census_depth depth;
 	int64_t start_ms;
-	struct record local; /* the local daemon's total, which names its run */
-	bool certain;        /* as in the snapshot */
+	/* The record with the hash of the local daemon's values. It is used
+	 * here to recognize that daemon among the members. */
+	struct record local;
+	bool certain; /* At least half of the seeds gave a complete list. */
 	bool crawls;
-	bool patient;  /* it uses the configured timeouts */
+	/* This is the second attempt, which uses the configured timeouts
+	 * instead of short ones. */
+	bool patient;
 	bool slow;     /* a member's neighbor has not answered in time */
 	bool unlisted; /* a live machine was found that no seed lists */
-	struct records machines; /* by name */
-	/* Sorted by address. MEMBER_PASSED: not a daemon; MEMBER_DEAD: a member
-	 * lists it as a neighbor, but it is gone. */
+	struct records machines; /* The known machines, sorted by name. */
+	/* The members found so far, sorted by address. Here MEMBER_PASSED marks
+	 * a member that is not a daemon, and MEMBER_DEAD one that is gone
+	 * although another member names it as a neighbor. */
 	struct buf members;
 	size_t probed;
 };
 
-/* A Look request to one address. */
+/* A job that asks the peer at one address for its identity and its neighbors (a
+ * Look request). */
 struct probe {
-	struct job job; /* must be first */
+	/* Must be first: the job is cast back to this struct. */
+	struct job job;
 	const struct census *census;
 	struct addr addr;
-	bool linked; /* a member has a neighbor there */
-	/* The machine of which it is only the last address, or NULL. */
+	/* A member has named this address as one of its neighbors. */
+	bool linked;
+	/* The unlisted machine whose last known address this is, or NULL. */
 	const struct member_record *absent;
-	/* Results: */
+	/* The worker stores the probe's results in the remaining fields. */
 	enum err error;
 	struct member_record found;
 	struct addr neighbors[LINK_SLOTS];
 	size_t neighbor_count;
 };
 
-static struct records records_of(const struct buf *b)
+static struct records records_in_buffer(const struct buf *b)
 {
 	return (struct records){ (void *)b->data,
 				 b->len / sizeof(struct member_record) };
 }
 
-static void sort(struct records r, int (*order)(const void *, const void *))
+static void sort_records(struct records r,
+			 int (*order)(const void *, const void *))
 {
 	if (r.n > 0)
 		qsort(r.v, r.n, sizeof *r.v, order);
@@ -91,10 +107,11 @@ static struct member_record *find_machine(const struct census *c,
 		       : NULL;
 }
 
-/* Marks each machine as present if a known daemon has its name, else absent. */
-static void mark_present(struct census *c)
+/* Marks each known machine as present if a daemon found so far has its name,
+ * and otherwise as absent. */
+static void mark_present_machines(struct census *c)
 {
-	struct records all = records_of(&c->members);
+	struct records all = records_in_buffer(&c->members);
 
 	for (size_t i = 0; i < c->machines.n; i++)
 		c->machines.v[i].state = MEMBER_ABSENT;
@@ -108,7 +125,7 @@ static void mark_present(struct census *c)
 
 /* --- probing --- */
 
-static void keep_view(struct probe *p, const struct msg_view *v)
+static void store_probe_reply(struct probe *p, const struct msg_view *v)
 {
 	p->found.id = v->id;
 	memcpy(p->found.about, v->about, sizeof v->about);
@@ -117,9 +134,9 @@ static void keep_view(struct probe *p, const struct msg_view *v)
 		p->neighbors[p->neighbor_count++] = v->peers.v[i];
 }
 
-/* Returns the timeout of a probe, or 0 to skip it, so that silent addresses do
- * not use up the time that a round has for the members. */
-static int64_t patience_ms(const struct census *c, const struct probe *p)
+/* Returns the timeout of a probe, or 0 to skip it. The timeouts are short, so
+ * that silent addresses do not use up the time for asking the members. */
+static int64_t probe_timeout_ms(const struct census *c, const struct probe *p)
 {
 	if (c->depth == CENSUS_SEARCH && p->absent &&
 	    clock_ms() > c->start_ms + ABSENT_MS + distance_ms(TALK_ROUNDS))
@@ -127,8 +144,8 @@ static int64_t patience_ms(const struct census *c, const struct probe *p)
 	if ((c->depth == CENSUS_SINGLE || c->patient) &&
 	    !(p->absent && c->certain))
 		return c->dial_ms;
-	/* A lost packet matters only if the seeds cannot confirm the absence.
-	 */
+	/* Allow time to resend a lost SYN only if the seeds' list is uncertain,
+	 * so that the result depends on this probe. */
 	return (p->linked ? LINKED_MS : CONNECT_MS) +
 	       (c->certain ? distance_ms(1) : distance_connect_ms(2));
 }
@@ -141,7 +158,7 @@ static void run_probe(struct job *job, struct waker *w, bool stopped)
 	struct dialing d = { &c->greeting,
 			     &p->addr,
 			     w,
-			     patience_ms(c, p),
+			     probe_timeout_ms(c, p),
 			     .any_key = true,
 			     .any_member = true,
 			     .unlisted = p->absent != NULL && !p->linked,
@@ -153,7 +170,7 @@ static void run_probe(struct job *job, struct waker *w, bool stopped)
 		stopped || d.within_ms == 0 ? ERR_STOPPED : dial_open(&t, &d);
 	if (p->error != ERR_OK)
 		return;
-	keep_view(p, &reply.view);
+	store_probe_reply(p, &reply.view);
 	message_clear(&reply);
 	talk_close(&t);
 }
@@ -184,9 +201,10 @@ static bool is_machine_address(const struct census *c, const struct addr *a)
 	return false;
 }
 
-/* Adds a neighbor that has not answered as a member without a name, so that it
- * is not left out silently. A known machine is reported by its name instead. */
-static void add_silent(struct census *c, const struct probe *p)
+/* Records a member's neighbor that has not answered the probe. It is listed
+ * without a name, so that it does not go unnoticed. It is dropped if it is
+ * clearly gone, or is a known machine, which is reported by name. */
+static void add_silent_neighbor(struct census *c, const struct probe *p)
 {
 	bool gone = p->error == ERR_OK || p->error == ERR_REFUSED ||
 		    is_machine_address(c, &p->addr);
@@ -197,13 +215,14 @@ static void add_silent(struct census *c, const struct probe *p)
 	buf_add(&c->members, &m, sizeof m);
 }
 
-/* Adds or updates the member that has answered, unless it is an unrelated peer
- * that now has the last address of a machine. The first `sorted` members are
- * those known before this round. */
-static bool add_found(struct census *c, const struct probe *p, size_t sorted)
+/* Adds or updates the member that has answered a probe. Returns false for an
+ * unrelated peer that has taken over a machine's last address. Only the first
+ * `sorted` members, known before these probes, are searched. */
+static bool add_probed_member(struct census *c, const struct probe *p,
+			      size_t sorted)
 {
 	struct member_record *listed = find_address(
-		(struct records){ records_of(&c->members).v, sorted },
+		(struct records){ records_in_buffer(&c->members).v, sorted },
 		&p->found.id.addr);
 
 	if (listed == NULL && !p->linked &&
@@ -218,10 +237,10 @@ static bool add_found(struct census *c, const struct probe *p, size_t sorted)
 	return true;
 }
 
-/* Adds the unlisted machine whose probe has failed as a member, if the local
+/* Lists a machine as a member although its probe has failed, if the local
  * daemon has a link to it. */
-static void add_undialable(struct census *c, const struct probe *p,
-			   const struct probe *local)
+static void add_undialable_machine(struct census *c, const struct probe *p,
+				   const struct probe *local)
 {
 	struct member_record m = *p->absent;
 
@@ -231,9 +250,11 @@ static void add_undialable(struct census *c, const struct probe *p,
 			buf_add(&c->members, &m, sizeof m);
 }
 
-/* Finds the machines that are linked but cannot be dialed. Unless the seeds are
- * certain, these cannot be told from machines that have just lost power. */
-static void find_undialable(struct census *c, const struct probe *v, size_t n)
+/* Finds the machines that have a link to the local daemon but cannot be dialed.
+ * This needs a certain list from the seeds, because otherwise they look like
+ * machines that have just lost power. */
+static void find_undialable_machines(struct census *c, const struct probe *v,
+				     size_t n)
 {
 	const struct probe *local = NULL;
 
@@ -243,16 +264,16 @@ static void find_undialable(struct census *c, const struct probe *v, size_t n)
 			local = p;
 	for (const struct probe *p = v; p < v + n && local != NULL; p++)
 		if (p->absent != NULL && p->error != ERR_OK)
-			add_undialable(c, p, local);
+			add_undialable_machine(c, p, local);
 }
 
 /* Sorts the records by address, and keeps one for each. */
 static void sort_unique(struct buf *b)
 {
-	struct records r = records_of(b);
+	struct records r = records_in_buffer(b);
 	size_t kept = 0;
 
-	sort(r, snapshot_by_address);
+	sort_records(r, snapshot_by_address);
 	for (size_t i = 0; i < r.n; i++)
 		if (kept == 0 ||
 		    snapshot_by_address(&r.v[kept - 1], &r.v[i]) != 0)
@@ -262,18 +283,19 @@ static void sort_unique(struct buf *b)
 	b->len = kept * sizeof *r.v;
 }
 
-/* Merges the results, and puts newly found neighbors into `next`. */
-static void absorb(struct census *c, struct probe *v, size_t n,
-		   struct buf *next)
+/* Merges the probes' results into the member list, and puts newly found
+ * neighbors into `next`. */
+static void merge_probe_results(struct census *c, struct probe *v, size_t n,
+				struct buf *next)
 {
-	size_t sorted = records_of(&c->members).n;
+	size_t sorted = records_in_buffer(&c->members).n;
 
-	find_undialable(c, v, n);
+	find_undialable_machines(c, v, n);
 	for (struct probe *p = v; p < v + n; p++) {
 		c->slow |= p->linked && p->error == ERR_TIMEOUT;
 		if (p->linked && !addr_equal(&p->addr, &p->found.id.addr))
-			add_silent(c, p);
-		if (p->error != ERR_OK || !add_found(c, p, sorted) ||
+			add_silent_neighbor(c, p);
+		if (p->error != ERR_OK || !add_probed_member(c, p, sorted) ||
 		    !c->crawls)
 			p->neighbor_count = 0;
 	}
@@ -282,13 +304,14 @@ static void absorb(struct census *c, struct probe *v, size_t n,
 		for (size_t i = 0; i < p->neighbor_count; i++) {
 			struct member_record m = { .id.addr = p->neighbors[i] };
 
-			if (find_address(records_of(&c->members), &m.id.addr) ==
-			    NULL)
+			if (find_address(records_in_buffer(&c->members),
+					 &m.id.addr) == NULL)
 				buf_add(next, &m, sizeof m);
 		}
 }
 
-/* Probes the addresses in `targets`, and replaces them by the next ones. */
+/* Probes the addresses in `targets`, and replaces them with the newly found
+ * neighbors, to be probed next. */
 static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 {
 	struct records r;
@@ -296,7 +319,7 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 	enum err e;
 
 	sort_unique(targets);
-	r = records_of(targets);
+	r = records_in_buffer(targets);
 	c->probed += r.n;
 	if (c->probed > PROBES_MAX)
 		return ERR_FULL;
@@ -314,7 +337,7 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 	e = run_probes(c, v, r.n);
 	targets->len = 0;
 	if (e == ERR_OK)
-		absorb(c, v, r.n, targets);
+		merge_probe_results(c, v, r.n, targets);
 	free(v);
 	return e;
 }
@@ -322,9 +345,9 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 /* Adds the addresses to probe in order to confirm that each machine's daemon is
  * running. A name alone is no proof, because a pipeline that shares a daemon's
  * configuration has its name too. */
-static void add_suspects(const struct census *c, struct buf *targets)
+static void add_probe_targets(const struct census *c, struct buf *targets)
 {
-	struct records all = records_of(&c->members);
+	struct records all = records_in_buffer(&c->members);
 
 	for (size_t i = 0; i < c->machines.n; i++)
 		if (c->machines.v[i].state == MEMBER_ABSENT)
@@ -335,7 +358,9 @@ static void add_suspects(const struct census *c, struct buf *targets)
 
 		if (targets->len > 0 &&
 		    machines_total_is_from(&c->local, &m->id))
-			buf_add(targets, m, sizeof *m); /* for its neighbors */
+			/* Probe the local daemon too, to learn which machines
+			 * are its neighbors. */
+			buf_add(targets, m, sizeof *m);
 		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
 					snapshot_by_address(m, machine) == 0))
 			continue;
@@ -344,24 +369,24 @@ static void add_suspects(const struct census *c, struct buf *targets)
 	}
 }
 
-static enum err search(struct census *c)
+static enum err search_missing_machines(struct census *c)
 {
 	struct buf targets = { 0 };
 	enum err e = ERR_OK;
 
 	if (c->crawls)
 		buf_add(&targets, c->members.data, c->members.len);
-	add_suspects(c, &targets);
+	add_probe_targets(c, &targets);
 	for (bool linked = false; e == ERR_OK && targets.len > 0; linked = true)
 		e = probe_all(c, &targets, linked);
-	mark_present(c);
+	mark_present_machines(c);
 	if (targets.failed)
 		e = ERR_NOMEM;
 	buf_free(&targets);
 	return e;
 }
 
-static size_t count_absent(const struct census *c)
+static size_t count_absent_machines(const struct census *c)
 {
 	size_t n = 0;
 
@@ -370,29 +395,30 @@ static size_t count_absent(const struct census *c)
 	return n;
 }
 
-/* Searches, unless a recent search has found nothing to correct in this list.
- * A probe of a machine behind NAT costs a handshake with each seed. */
+/* Probes for missing machines, unless a recent search has confirmed the same
+ * member list. This saves traffic: probing a machine behind NAT costs a
+ * handshake with each seed. */
 static enum err search_unless_confirmed(struct census *c)
 {
 	struct snapshot_cache *cache = c->options->cache;
-	size_t absent = count_absent(c), listed = c->members.len;
+	size_t absent = count_absent_machines(c), listed = c->members.len;
 	enum err e;
 
 	if (cache != NULL && clock_ms() < cache->confirmed_until_ms)
 		return ERR_OK;
-	e = search(c);
-	if (cache != NULL && e == ERR_OK && count_absent(c) == absent &&
-	    c->members.len == listed)
+	e = search_missing_machines(c);
+	if (cache != NULL && e == ERR_OK &&
+	    count_absent_machines(c) == absent && c->members.len == listed)
 		cache->confirmed_until_ms = clock_ms() + CONFIRMED_MS;
 	return e;
 }
 
-/* --- the result --- */
+/* --- taking and printing a census --- */
 
 /* Moves the members and the absent machines into *out. */
-static enum err conclude(struct census *c, struct snapshot *out)
+static enum err move_results_to_snapshot(struct census *c, struct snapshot *out)
 {
-	struct records all = records_of(&c->members);
+	struct records all = records_in_buffer(&c->members);
 
 	out->count = 0;
 	for (size_t i = 0; i < all.n; i++)
@@ -405,14 +431,14 @@ static enum err conclude(struct census *c, struct snapshot *out)
 		if (c->machines.v[i].state == MEMBER_ABSENT)
 			buf_add(&c->members, &c->machines.v[i], sizeof *all.v);
 	free(out->members);
-	out->members = records_of(&c->members).v;
-	out->absent = records_of(&c->members).n - out->count;
+	out->members = records_in_buffer(&c->members).v;
+	out->absent = records_in_buffer(&c->members).n - out->count;
 	return c->members.failed ? ERR_NOMEM : ERR_OK;
 }
 
 /* Reads the seeds' list into *out, and searches for the machines that it lacks.
  */
-static enum err attempt(struct census *c, struct snapshot *out)
+static enum err fetch_list_and_search(struct census *c, struct snapshot *out)
 {
 	struct snapshot_options how = *c->options;
 	bool single = c->depth == CENSUS_SINGLE;
@@ -429,19 +455,19 @@ static enum err attempt(struct census *c, struct snapshot *out)
 	c->members.len = 0;
 	c->unlisted = false;
 	buf_add(&c->members, out->members, out->count * sizeof *out->members);
-	mark_present(c);
+	mark_present_machines(c);
 	if (e == ERR_OK && out->searched)
 		e = search_unless_confirmed(c);
 	if (e == ERR_OK && c->unlisted && !c->crawls && !single) {
 		c->crawls = true;
-		e = search(c);
+		e = search_missing_machines(c);
 	}
 	return e;
 }
 
-/* The first attempt has short timeouts. If neither the seeds nor a linked
- * member meet them, the uplink may be slow, and the second has longer ones.
- */
+/* The first attempt uses short timeouts. If the seeds' list is uncertain and a
+ * member's neighbor has timed out too, the uplink may just be slow, so a second
+ * attempt uses the configured timeouts. */
 enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		     struct bytes machines, enum census_depth depth)
 {
@@ -455,17 +481,18 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 
 	for (struct member_record m; machine_next(&machines, &m);)
 		buf_add(&known, &m, sizeof m);
-	c.machines = records_of(&known);
-	sort(c.machines, snapshot_by_name);
-	e = attempt(&c, out);
+	c.machines = records_in_buffer(&known);
+	sort_records(c.machines, snapshot_by_name);
+	e = fetch_list_and_search(&c, out);
 	if (e == ERR_OK && c.slow && !c.certain) {
 		snapshot_free(out);
 		c.patient = true;
-		e = attempt(&c, out);
+		e = fetch_list_and_search(&c, out);
 	}
 	if (c.unlisted && o->cache != NULL)
 		o->cache->edition = 0;
-	if ((conclude(&c, out) != ERR_OK || known.failed) && e == ERR_OK)
+	if ((move_results_to_snapshot(&c, out) != ERR_OK || known.failed) &&
+	    e == ERR_OK)
 		e = ERR_NOMEM;
 	if (e != ERR_OK)
 		snapshot_free(out);

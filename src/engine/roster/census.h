@@ -1,5 +1,15 @@
-/* The member list together with the known machines that it lacks
- * (docs/machines.md). It blocks. Any thread that holds no lock. */
+/* Finds out who is in the network. A census is the seeds' member list, plus the
+ * known machines that are absent from it (docs/machines.md).
+ *
+ * watch.c reads the list from all seeds, with one thread each, and merges their
+ * answers under watch.mu. snapshot.c runs such a watch until it has one list.
+ * census.c compares that list with the known machines. Depending on the depth,
+ * a pool of threads then probes the missing machines, and follows the members'
+ * links to find others. selection.c applies --tag and --machine, and
+ * reserved_names.c checks a member's right to its name.
+ *
+ * If too few seeds answer, the list's `doubt` says so. After an error the list
+ * is empty. census_take blocks, so its caller must hold no lock. */
 #ifndef ROSTER_CENSUS_H
 #define ROSTER_CENSUS_H
 
@@ -8,28 +18,34 @@
 
 /* How thorough a census is. Each level includes the one before. */
 enum census_depth {
-	CENSUS_LISTED, /* it compares names with the seeds' list */
-	/* It looks for the missing machines at their last address. If the list
-	 * may be incomplete, it follows the links of each member to others, and
-	 * so needs no seed. */
+	/* Only compare the known machines' names with the seeds' list. */
+	CENSUS_LISTED,
+	/* Also probe the missing machines at their last address. If the list
+	 * may be incomplete, follow each member's links to find others; this
+	 * works without any seed. */
 	CENSUS_SEARCH,
-	CENSUS_VERIFY, /* it also tells a pipeline from its machine's daemon */
-	/* For a single machine: it follows no links, and its address has the
-	 * whole dial timeout unless the seeds are certain that it is absent. */
+	/* Also probe the listed machines, in case only a pipeline runs under
+	 * the name and the daemon is down. */
+	CENSUS_VERIFY,
+	/* Verify a single machine, without following links. Its probe gets the
+	 * full dial timeout, unless the seeds are certain that it is absent. */
 	CENSUS_SINGLE
 };
 
-/* Takes a snapshot, and appends the machines whose name no daemon has, sorted
- * by name. machines: their records. Errors are those of snapshot_take. */
+/* Fetches the member list, and appends the known machines for which no daemon
+ * is running, sorted by name. `machines` has the encoded records of the known
+ * machines. Returns the errors of snapshot_take, or ERR_FULL if there are too
+ * many addresses to probe. */
 enum err MUST_CHECK census_take(struct snapshot *out,
 				const struct snapshot_options *o,
 				struct bytes machines, enum census_depth depth);
-/* Appends the member's name, or else its address, to a list for stderr that
- * begins with the label. Increments *count. */
+/* Appends the member's name (or else its address) to a comma-separated list
+ * that begins with `label`, and increments *count. After ten names, the list
+ * ends with "and more". */
 void census_add_member(struct buf *names, size_t *count, const char *label,
 		       const struct member_record *m);
-/* Formats the output of --members: its lines, and in *notice a sentence for
- * stderr, if one is needed. */
+/* Formats the output of --members. The list goes into *lines, and any remark
+ * for stderr into *notice. */
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 		  struct buf *notice);
 

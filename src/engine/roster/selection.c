@@ -38,8 +38,9 @@ bool selection_has(struct selection s, const struct member_record *m)
 	       list_has(s.names, about.name, strlen(about.name));
 }
 
-static bool has_name(struct selection s, const struct snapshot *list,
-		     const char *name, size_t n)
+static bool has_selected_member_named(struct selection s,
+				      const struct snapshot *list,
+				      const char *name, size_t n)
 {
 	for (size_t i = 0; i < list->count + list->absent; i++)
 		if (selection_has(s, &list->members[i]) &&
@@ -48,7 +49,8 @@ static bool has_name(struct selection s, const struct snapshot *list,
 	return false;
 }
 
-/* Appends a hint if a member has the name of n bytes in another case. */
+/* Appends a "did you mean" hint if a member's name differs from `name` only in
+ * letter case. */
 static void suggest_name(const struct snapshot *list, const char *name,
 			 size_t n, struct buf *why)
 {
@@ -69,7 +71,7 @@ bool selection_check(struct selection s, const struct snapshot *list,
 {
 	for (size_t n; *s.names != '\0'; s.names += n + (s.names[n] == ',')) {
 		n = strcspn(s.names, ",");
-		if (has_name(s, list, s.names, n))
+		if (has_selected_member_named(s, list, s.names, n))
 			continue;
 		buf_fmt(why, "no member%s is named %.*s",
 			*s.tags != '\0' ? " with these tags" : "", (int)n,

@@ -9,9 +9,11 @@
 #include <sys/param.h>
 
 #define POLL_MS 20
-#define LIST_ROUNDS 8 /* 4 for the list, and 3 or more for a lost packet */
+/* The round trips allowed for fetching the list: 4 normally, and 3 or more for
+ * a lost packet. */
+#define LIST_ROUNDS 8
 
-static void collect(void *records, const struct member_record *m)
+static void append_member_record(void *records, const struct member_record *m)
 {
 	buf_add(records, m, sizeof *m);
 }
@@ -35,15 +37,17 @@ const char *snapshot_error(enum err e)
 	return e == ERR_NOT_FOUND ? "no seed answers" : err_text(e);
 }
 
-/* Returns what distance adds to the deadline. It may become known meanwhile. */
-static int64_t far_ms(const struct snapshot_options *o)
+/* Returns the extra time that distant seeds get. It is computed anew each time,
+ * because the round-trip time may become known only during the fetch. */
+static int64_t latency_allowance_ms(const struct snapshot_options *o)
 {
 	int64_t ms = distance_connect_ms(LIST_ROUNDS);
 
 	return o->wait_ms != NULL ? MIN(ms, *o->wait_ms) : ms;
 }
 
-static enum err await_list(struct watch *w, const struct snapshot_options *o)
+static enum err wait_for_member_list(struct watch *w,
+				     const struct snapshot_options *o)
 {
 	enum watch_state state;
 
@@ -51,16 +55,18 @@ static enum err await_list(struct watch *w, const struct snapshot_options *o)
 		if (o->cancelled != NULL && o->cancelled(o->ctx))
 			return ERR_STOPPED;
 		if (o->deadline_ms != 0 &&
-		    clock_ms() - far_ms(o) >= o->deadline_ms)
+		    clock_ms() - latency_allowance_ms(o) >= o->deadline_ms)
 			return ERR_OK;
 	}
 	return state == WATCH_READY || o->deadline_ms != 0 ? ERR_OK
 							   : ERR_NOT_FOUND;
 }
 
-/* Asks the seeds for their edition, and for the list unless `out` is NULL. */
-static enum err read_seeds(const struct snapshot_options *o,
-			   struct snapshot_cache *list, struct snapshot *out)
+/* Asks the seeds for the version of their member list, and for the list itself
+ * unless `out` is NULL. */
+static enum err fetch_from_seeds(const struct snapshot_options *o,
+				 struct snapshot_cache *list,
+				 struct snapshot *out)
 {
 	struct watch_options how = { .keys = o->keys,
 				     .log = o->log,
@@ -71,32 +77,34 @@ static enum err read_seeds(const struct snapshot_options *o,
 	enum err e = watch_start(&w, o->config, &how);
 
 	if (e == ERR_OK)
-		e = await_list(w, o);
+		e = wait_for_member_list(w, o);
 	list->edition = e == ERR_OK ? watch_edition(w) : 0;
 	list->confirmed_until_ms = 0;
 	buf_free(&list->records);
 	if (e == ERR_OK && out != NULL) {
 		out->doubt = watch_doubt(w);
 		out->certain = watch_knows_all(w);
-		watch_each(w, collect, &list->records);
+		watch_each(w, append_member_record, &list->records);
 	}
 	watch_close(w);
 	return e;
 }
 
-/* Reads the list, unless it is current. Checking that extends the deadline. */
-static enum err refresh(struct snapshot_options o, struct snapshot_cache *list,
-			struct snapshot *out)
+/* Fetches the member list, unless the seeds say that the cached one is current.
+ * The time for that check is added to the deadline. */
+static enum err refresh_cached_list(struct snapshot_options o,
+				    struct snapshot_cache *list,
+				    struct snapshot *out)
 {
 	struct snapshot_cache now = { 0 };
 	int64_t start_ms = clock_ms();
 
 	out->certain = list->edition != 0 && !list->records.failed &&
-		       read_seeds(&o, &now, NULL) == ERR_OK &&
+		       fetch_from_seeds(&o, &now, NULL) == ERR_OK &&
 		       now.edition == list->edition;
 	if (o.deadline_ms != 0 && o.deadline_ms != INT64_MAX)
 		o.deadline_ms += clock_ms() - start_ms;
-	return out->certain ? ERR_OK : read_seeds(&o, list, out);
+	return out->certain ? ERR_OK : fetch_from_seeds(&o, list, out);
 }
 
 enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
@@ -106,7 +114,7 @@ enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
 	enum err e;
 
 	*out = (struct snapshot){ 0 };
-	e = refresh(*o, list, out);
+	e = refresh_cached_list(*o, list, out);
 	if (list != &own)
 		buf_add(&own.records, list->records.data, list->records.len);
 	out->members = (void *)own.records.data;
@@ -185,7 +193,7 @@ struct widths {
 	size_t name, address;
 };
 
-static size_t characters(const char *text)
+static size_t count_utf8_characters(const char *text)
 {
 	size_t n = 0;
 
@@ -194,20 +202,20 @@ static size_t characters(const char *text)
 	return n;
 }
 
-static const char *or_dash(const char *text)
+static const char *text_or_dash(const char *text)
 {
 	return text[0] != '\0' ? text : "-";
 }
 
 static void add_column(struct buf *b, const char *text, size_t width)
 {
-	size_t n = characters(text);
+	size_t n = count_utf8_characters(text);
 
 	buf_fmt(b, "%s%*s  ", text, n < width ? (int)(width - n) : 0, "");
 }
 
-static void add_text(struct buf *b, const struct member_record *m,
-		     struct widths widths)
+static void append_member_line(struct buf *b, const struct member_record *m,
+			       struct widths widths)
 {
 	struct about about = about_split(m->about);
 	char since[CLOCK_TEXT_MAX] = "-";
@@ -218,9 +226,9 @@ static void add_text(struct buf *b, const struct member_record *m,
 		strcpy(since, "absent");
 	if (snapshot_is_undialable(m))
 		strcpy(since, "unreachable");
-	add_column(b, or_dash(about.name), widths.name);
+	add_column(b, text_or_dash(about.name), widths.name);
 	add_column(b, snapshot_place(m).s, widths.address);
-	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
+	buf_fmt(b, "%-24s  %s\n", since, text_or_dash(about.tags));
 }
 
 void snapshot_record_json(struct buf *b, const struct member_record *m)
@@ -251,14 +259,14 @@ void snapshot_array(struct buf *b, const struct snapshot *c, size_t from)
 		buf_str(b, i > from ? ",{" : "{");
 		snapshot_record_json(b, &c->members[i]);
 		if (!b->failed)
-			b->len--; /* its newline */
+			b->len--; /* Remove the newline after the object. */
 	}
 	buf_char(b, ']');
 }
 
 void snapshot_record_text(struct buf *b, const struct member_record *m)
 {
-	add_text(b, m, (struct widths){ 0 });
+	append_member_line(b, m, (struct widths){ 0 });
 }
 
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
@@ -266,7 +274,8 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 	struct widths widths = { 0 };
 
 	for (size_t i = 0; i < c->count + c->absent; i++) {
-		size_t name = characters(about_split(c->members[i].about).name);
+		size_t name = count_utf8_characters(
+			about_split(c->members[i].about).name);
 		size_t address = strlen(snapshot_place(&c->members[i]).s);
 
 		widths.name = MAX(widths.name, name);
@@ -277,7 +286,7 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 			buf_char(out, '{');
 			snapshot_record_json(out, &c->members[i]);
 		} else {
-			add_text(out, &c->members[i], widths);
+			append_member_line(out, &c->members[i], widths);
 		}
 	}
 }

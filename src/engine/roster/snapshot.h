@@ -1,48 +1,68 @@
-/* The member list at one moment, fetched from the seeds. It needs no running
- * member. Any thread that holds no lock. */
+/* A snapshot is the member list at one moment, fetched from the seeds. The
+ * process need not have joined the network. Any thread that holds no lock may
+ * take one. */
 #ifndef ROSTER_SNAPSHOT_H
 #define ROSTER_SNAPSHOT_H
 
 #include "core/registry/roster.h"
 #include "io/transport/keys.h"
 
-/* The last list, for reuse while the seeds report no change. Zero-initialize
- * it, and free `records`. */
+/* Caches the last member list for as long as the seeds report no change. The
+ * owner zeroes the struct at first, and frees `records` at the end. */
 struct snapshot_cache {
 	struct buf records;
-	uint64_t edition; /* see watch_edition; 0: do not reuse it */
-	/* Until then a census trusts the list without probing; 0: not at all */
+	/* The version of the cached list, from watch_edition. 0 means that it
+	 * must be fetched again. */
+	uint64_t edition;
+	/* Until this time, a census trusts the cached list without probing
+	 * machines. 0 if no search has confirmed it. */
 	int64_t confirmed_until_ms;
-	bool patient; /* a census waits for the seeds without a deadline */
+	/* Makes a census wait for slow seeds, instead of probing after a short
+	 * deadline. */
+	bool patient;
 };
 
 struct snapshot_options {
 	const struct config *config;
-	struct keys *keys;            /* NULL: none */
-	struct log *log;              /* NULL: warnings go to stderr */
-	bool (*cancelled)(void *ctx); /* polled every 20 ms; or NULL */
+	struct keys *keys; /* The network keys; NULL if the network has none. */
+	struct log *log;   /* Receives warnings. If NULL, they go to stderr. */
+	/* If not NULL, it is polled every 20 ms, and cancels the fetch by
+	 * returning true. */
+	bool (*cancelled)(void *ctx);
 	void *ctx;
-	/* Then return a partial list; 0: none. Distant seeds get longer. */
+	/* When to stop waiting and return a possibly incomplete list; 0 for no
+	 * deadline. It is extended if the seeds are far away. */
 	int64_t deadline_ms;
-	const int64_t *wait_ms; /* but at most this much longer; or NULL */
-	bool quiet;             /* no warnings about seeds */
-	struct snapshot_cache *cache; /* or NULL */
-	/* Members without its name or address may be missing; or NULL. */
+	/* If not NULL, limits by how much `deadline_ms` is extended for distant
+	 * seeds. */
+	const int64_t *wait_ms;
+	bool quiet; /* Suppresses the warnings about failing seeds. */
+	/* Optional: avoids fetching an unchanged list again. */
+	struct snapshot_cache *cache;
+	/* If not NULL, the seeds need to list only members with this record's
+	 * name or address. */
 	const struct member_record *only;
 };
 
 struct snapshot {
-	struct member_record *members; /* sorted by address */
+	/* The first `count` entries are the members, sorted by address. */
+	struct member_record *members;
 	size_t count;
-	size_t absent;     /* absent machines after the members; see census.h */
-	const char *doubt; /* why members may be missing; or NULL */
-	bool searched;     /* a census has searched, making up for that */
-	bool certain;      /* at least half of the seeds gave a complete list */
+	/* The number of absent machines that census_take has appended to
+	 * `members`. */
+	size_t absent;
+	/* Why the list may be incomplete; NULL if there is no such reason. */
+	const char *doubt;
+	/* A census has probed for unlisted members, so the list counts as
+	 * complete despite `doubt`. */
+	bool searched;
+	bool certain; /* at least half of the seeds gave a complete list */
 };
 
-/* Blocks until enough seeds have answered, or all have timed out. After an
- * error *out is empty. ERR_NOT_FOUND: no seed answers; ERR_STOPPED, ERR_NOMEM,
- * ERR_SYSTEM. */
+/* Fetches the member list. Blocks until enough seeds have answered, or all have
+ * timed out. Returns ERR_NOT_FOUND if no seed answers and there is no deadline,
+ * ERR_STOPPED if cancelled, ERR_NOMEM or ERR_SYSTEM. After an error, *out is
+ * empty. */
 enum err MUST_CHECK snapshot_take(struct snapshot *out,
 				  const struct snapshot_options *o);
 void snapshot_free(struct snapshot *c);
@@ -56,26 +76,29 @@ int snapshot_by_name(const void *a, const void *b);
 /* Returns whether a census knows this machine only as a neighbor of the local
  * daemon: no seed lists it, and it cannot be dialed. */
 bool snapshot_is_undialable(const struct member_record *m);
-/* Returns the address for people: "relayed" if it is made up, and the member
- * has a name to identify it. */
+/* Returns the member's address for display. A relayed member's address is
+ * synthetic, so it is shown as "relayed" if the member has a name. */
 struct addr_text snapshot_place(const struct member_record *m);
 /* Returns the member at that address, or NULL. c may be NULL. */
 const struct member_record *snapshot_find(const struct snapshot *c,
 					  const struct addr *who);
-/* Finds the member of that name, if the list is beyond doubt and has exactly
- * one. */
+/* Copies the member of that name to *out. Returns false if the list may be
+ * incomplete, or unless exactly one member has the name. */
 bool snapshot_find_named(const struct snapshot *c, const char *name,
 			 struct member_record *out);
-/* Appends the name of the member at that address, and its tags if wanted, each
- * after two spaces. Nothing if it has none, or if c is NULL. */
+/* Appends the name of the member at address `who`, and optionally its tags,
+ * each after two spaces. Appends nothing if the member is unknown, or `c` is
+ * NULL. */
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		    struct buf *out);
 /* Appends a line for each member and absent machine. */
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
-/* Appends them as a JSON array, from index `from` on. */
+/* Appends the members and absent machines as a JSON array, starting at index
+ * `from`. */
 void snapshot_array(struct buf *b, const struct snapshot *c, size_t from);
 void snapshot_record_text(struct buf *b, const struct member_record *m);
-/* Appends the fields to a JSON object that the caller opened, and closes it. */
+/* Appends the member's fields to a JSON object that the caller has opened, and
+ * ends the object and the line. */
 void snapshot_record_json(struct buf *b, const struct member_record *m);
 
 #endif

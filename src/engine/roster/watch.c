@@ -14,8 +14,12 @@
 #define RETRY_MS 1000
 #define RECOVERY_POLL_MS 50
 #define RECOVERY_POLLS 20
-#define STRAGGLER_MS 100 /* plus as long as the other seeds took */
-#define CHECK_MS 250     /* likewise */
+/* Once enough seeds have answered, the rest get this long, plus the time taken
+ * so far. */
+#define STRAGGLER_MS 100
+/* For a list that is read once: the timeout for dialing a disputed member, to
+ * which the time taken so far is added. */
+#define CHECK_MS 250
 #define EDITION_FACTOR UINT64_C(0x9e3779b97f4a7c15)
 #define DOUBT "the list may be incomplete: "
 
@@ -28,10 +32,14 @@ struct source {
 	struct waker waker;
 	struct talk talk;
 	bool connected, tried;
-	bool incomplete;  /* according to its last answer */
-	uint64_t edition; /* likewise, or 0; guarded by watch.mu */
+	/* The seed's last answer said that its list is incomplete. */
+	bool incomplete;
+	/* The version of this seed's list in its last answer, or 0. Guarded by
+	 * watch.mu. */
+	uint64_t edition;
 	unsigned recovery_polls;
-	enum err trouble; /* the last one that was logged */
+	/* The seed's previous error, kept to avoid repeating a warning. */
+	enum err trouble;
 };
 
 struct watch {
@@ -42,30 +50,37 @@ struct watch {
 	struct source *sources;
 	unsigned source_count;
 	struct pool *dials;
-	struct mutex mu; /* watch.mu; guards the rest */
+	struct mutex mu; /* watch.mu, which guards the fields below. */
 	struct cond progress;
 	struct roster *roster;
 	size_t seed_count;
-	size_t untried;   /* sources still in their first reading */
-	int64_t tried_ms; /* when the last one ended */
+	/* The number of seeds whose first reading has not ended yet. */
+	size_t untried;
+	/* When all seeds, or enough of them, had been read once. */
+	int64_t tried_ms;
 	int64_t started_ms;
-	_Atomic int64_t enough_ms; /* deadline of the first reading */
+	/* When to stop waiting for slow seeds; INT64_MAX until enough have
+	 * answered. */
+	_Atomic int64_t enough_ms;
 	bool answered;
-	uint64_t complete, incomplete; /* a bit for each seed that answers */
-	uint64_t stopped; /* and for each that refuses the connection */
+	/* Bit masks of the seeds that last gave a complete list, and an
+	 * incomplete one. */
+	uint64_t complete, incomplete;
+	uint64_t stopped; /* Bit mask of the seeds that refuse connections. */
 };
 
 /* --- dialing a peer ---------------------------------------------------- */
 
 struct check {
-	struct job job; /* first: the job is cast back */
+	/* Must be first: the job is cast back to this struct. */
+	struct job job;
 	struct watch *watch;
 	struct identity id;
 };
 
-/* Returns the timeout for connecting to a run on which the seeds disagree. It
- * is short for a one-time list, because a user is waiting. */
-static int64_t check_ms(const struct watch *w)
+/* Returns the timeout for dialing a member about which the seeds disagree. It
+ * is short if the list is read only once, because a user is waiting. */
+static int64_t peer_check_timeout_ms(const struct watch *w)
 {
 	int64_t short_ms = CHECK_MS + clock_ms() - w->started_ms;
 
@@ -74,14 +89,17 @@ static int64_t check_ms(const struct watch *w)
 		       : w->dial_timeout_ms;
 }
 
-static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
-				    struct identity *found)
+static enum roster_outcome probe_peer_identity(const struct check *c,
+					       struct waker *waker,
+					       struct identity *found)
 {
 	struct message reply;
-	struct dialing d = {
-		&c->watch->to_peers, &c->id.addr,        waker,
-		check_ms(c->watch),  .any_member = true, .reply = &reply
-	};
+	struct dialing d = { &c->watch->to_peers,
+			     &c->id.addr,
+			     waker,
+			     peer_check_timeout_ms(c->watch),
+			     .any_member = true,
+			     .reply = &reply };
 	struct talk t;
 	enum err e = dial_open(&t, &d);
 
@@ -97,14 +115,15 @@ static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 	return e == ERR_REFUSED ? ROSTER_REFUSED : ROSTER_SILENT;
 }
 
-static void run_check(struct job *job, struct waker *waker, bool stopped)
+static void run_peer_check(struct job *job, struct waker *waker, bool stopped)
 {
 	struct check *c = (struct check *)(void *)job;
 	struct watch *w = c->watch;
 
 	if (!stopped) {
 		struct identity found = { 0 };
-		enum roster_outcome outcome = ask_peer(c, waker, &found);
+		enum roster_outcome outcome =
+			probe_peer_identity(c, waker, &found);
 
 		mutex_lock(&w->mu);
 		roster_dialed(w->roster, &c->id, outcome, &found);
@@ -114,14 +133,14 @@ static void run_check(struct job *job, struct waker *waker, bool stopped)
 	free(c);
 }
 
-static bool begin_check(void *ctx, const struct identity *id)
+static bool start_peer_check(void *ctx, const struct identity *id)
 {
 	struct watch *w = ctx;
 	struct check *c = malloc(sizeof *c);
 
 	if (c == NULL)
 		return false;
-	*c = (struct check){ .job.run = run_check, .watch = w, .id = *id };
+	*c = (struct check){ .job.run = run_peer_check, .watch = w, .id = *id };
 	if (pool_submit(w->dials, &c->job) == ERR_OK)
 		return true;
 	free(c);
@@ -130,8 +149,9 @@ static bool begin_check(void *ctx, const struct identity *id)
 
 /* --- asking a seed ----------------------------------------------------- */
 
-/* Asks on the kept connection. A seed may have closed it as idle, so a failure
- * is retried at once on a new one. */
+/* Sends a question to the seed, on the open connection if there is one. The
+ * seed may have closed that as idle, so a failure is retried at once on a new
+ * connection. */
 static enum err ask_seed(struct source *s, const struct message *question,
 			 struct message *reply)
 {
@@ -155,9 +175,10 @@ static enum err ask_seed(struct source *s, const struct message *question,
 	return e;
 }
 
-/* The first reading waits briefly for a seed that recovers its list, so that
- * old members do not appear as joins. Returns whether to ask again. */
-static bool await_recovery(struct source *s)
+/* During the first reading, waits briefly for a restarted seed that is still
+ * rebuilding its list, so that existing members do not later appear as joins.
+ * Returns whether to ask again. */
+static bool wait_for_seed_recovery(struct source *s)
 {
 	return s->incomplete && !s->tried &&
 	       s->recovery_polls++ < RECOVERY_POLLS &&
@@ -165,8 +186,9 @@ static bool await_recovery(struct source *s)
 		       ERR_STOPPED;
 }
 
-static enum err take_reply(struct source *s, const struct msg_peer_list *list,
-			   int64_t *pause_ms)
+static enum err apply_seed_reply(struct source *s,
+				 const struct msg_peer_list *list,
+				 int64_t *pause_ms)
 {
 	struct watch *w = s->watch;
 	enum err e = ERR_OK;
@@ -185,7 +207,7 @@ static enum err take_reply(struct source *s, const struct msg_peer_list *list,
 }
 
 /* Asks until the seed has no further changes. */
-static enum err catch_up(struct source *s, int64_t *pause_ms)
+static enum err fetch_seed_changes(struct source *s, int64_t *pause_ms)
 {
 	struct watch *w = s->watch;
 	enum err e = ERR_OK;
@@ -204,14 +226,14 @@ static enum err catch_up(struct source *s, int64_t *pause_ms)
 		if (e != ERR_OK)
 			break;
 		s->incomplete = reply.peer_list.incomplete;
-		if (!await_recovery(s))
-			e = take_reply(s, &reply.peer_list, pause_ms);
+		if (!wait_for_seed_recovery(s))
+			e = apply_seed_reply(s, &reply.peer_list, pause_ms);
 		message_clear(&reply);
 	}
 	return e;
 }
 
-static void log_trouble(struct source *s, enum err e)
+static void log_seed_error(struct source *s, enum err e)
 {
 	struct log *log = s->watch->options.log;
 
@@ -230,12 +252,12 @@ static void log_trouble(struct source *s, enum err e)
 
 /* Returns whether at least half of the seeds gave a complete list. Each peer is
  * listed by a majority, so those lists name all peers. */
-static bool knows_all_locked(const struct watch *w) NEEDS(w->mu)
+static bool is_list_complete_locked(const struct watch *w) NEEDS(w->mu)
 {
 	return 2 * __builtin_popcountll(w->complete) >= (int)w->seed_count;
 }
 
-static void end_round(struct source *s, enum err e)
+static void record_poll_result(struct source *s, enum err e)
 {
 	struct watch *w = s->watch;
 	uint64_t bit = UINT64_C(1) << s->number;
@@ -256,7 +278,7 @@ static void end_round(struct source *s, enum err e)
 	all_tried = !s->tried && --w->untried == 0;
 	s->tried = true;
 	if (w->options.changed == NULL && w->enough_ms == INT64_MAX &&
-	    knows_all_locked(w)) {
+	    is_list_complete_locked(w)) {
 		w->tried_ms = clock_ms();
 		w->enough_ms = 2 * w->tried_ms - w->started_ms + STRAGGLER_MS;
 	}
@@ -271,26 +293,27 @@ static void end_round(struct source *s, enum err e)
 	mutex_unlock(&w->mu);
 }
 
-static void *follow_seed(void *arg)
+static void *seed_poll_thread(void *arg)
 {
 	struct source *s = arg;
 	int64_t pause_ms;
 
 	do {
-		enum err e = catch_up(s, &pause_ms);
+		enum err e = fetch_seed_changes(s, &pause_ms);
 
 		if (e == ERR_STOPPED)
 			break;
 		if (e != ERR_OK)
 			pause_ms = RETRY_MS;
-		log_trouble(s, e);
-		end_round(s, e);
+		log_seed_error(s, e);
+		record_poll_result(s, e);
 	} while (waker_sleep(&s->waker, clock_ms() + pause_ms) != ERR_STOPPED);
-	/* A distant seed that was not awaited may just have lost a packet. */
+	/* Warn about a seed that never answered, but only if it had time to
+	 * make up for a lost packet. */
 	if (!s->tried && s->watch->enough_ms != INT64_MAX &&
 	    clock_ms() >=
 		    s->watch->started_ms + distance_connect_ms(TALK_ROUNDS))
-		log_trouble(s, ERR_TIMEOUT);
+		log_seed_error(s, ERR_TIMEOUT);
 	if (s->connected)
 		talk_close(&s->talk);
 	return NULL;
@@ -298,7 +321,7 @@ static void *follow_seed(void *arg)
 
 /* --- start and end ----------------------------------------------------- */
 
-static void stop_sources(struct watch *w)
+static void stop_seed_threads(struct watch *w)
 {
 	for (unsigned i = 0; i < w->source_count; i++)
 		waker_stop(&w->sources[i].waker);
@@ -311,7 +334,7 @@ static void stop_sources(struct watch *w)
 	w->source_count = 0;
 }
 
-static enum err start_sources(struct watch *w, const struct config *c)
+static enum err start_seed_threads(struct watch *w, const struct config *c)
 {
 	w->sources = calloc(c->seed_count, sizeof *w->sources);
 	if (w->sources == NULL)
@@ -323,7 +346,7 @@ static enum err start_sources(struct watch *w, const struct config *c)
 		s->number = w->source_count;
 		s->seed = c->seeds[s->number];
 		waker_init(&s->waker);
-		if (thread_start(&s->thread, follow_seed, s, "members") !=
+		if (thread_start(&s->thread, seed_poll_thread, s, "members") !=
 		    ERR_OK) {
 			waker_destroy(&s->waker);
 			return ERR_SYSTEM;
@@ -342,16 +365,16 @@ enum err watch_configure(struct watch *w, const struct config *c)
 		same = config_seed_same(&w->sources[i].seed, &c->seeds[i]);
 	if (same)
 		return ERR_OK;
-	stop_sources(w);
+	stop_seed_threads(w);
 	mutex_lock(&w->mu);
 	roster_forget_seeds(w->roster);
 	w->complete = w->incomplete = w->stopped = 0;
 	w->untried = w->seed_count = c->seed_count;
 	mutex_unlock(&w->mu);
-	return start_sources(w, c);
+	return start_seed_threads(w, c);
 }
 
-static void pass_on(void *ctx, const struct member_record *m)
+static void notify_member_change(void *ctx, const struct member_record *m)
 {
 	const struct watch *w = ctx;
 
@@ -364,8 +387,8 @@ enum err watch_start(struct watch **out, const struct config *c,
 {
 	struct watch *w = calloc(1, sizeof *w);
 	struct roster_host host = { .ctx = w,
-				    .changed = pass_on,
-				    .dial = begin_check,
+				    .changed = notify_member_change,
+				    .dial = start_peer_check,
 				    .current = o->current,
 				    .only = o->only };
 	enum err e = ERR_NOMEM;
@@ -394,9 +417,9 @@ enum err watch_start(struct watch **out, const struct config *c,
 	return e;
 }
 
-/* Returns the state of the first list. The wait for dials is bounded, so that
- * many silent peers cannot delay it for long. */
-static enum watch_state state_locked(struct watch *w) NEEDS(w->mu)
+/* Returns whether the initial member list is ready. The wait for dials is
+ * bounded, so that many silent peers cannot delay the list for long. */
+static enum watch_state initial_list_state_locked(struct watch *w) NEEDS(w->mu)
 {
 	if ((w->untried > 0 && clock_ms() < w->enough_ms) ||
 	    (roster_dials(w->roster) > 0 &&
@@ -411,14 +434,15 @@ enum watch_state watch_wait(struct watch *w, int64_t deadline_ms)
 
 	mutex_lock(&w->mu);
 	do
-		state = state_locked(w);
+		state = initial_list_state_locked(w);
 	while (state == WATCH_READING &&
 	       cond_wait_until(&w->progress, &w->mu, deadline_ms));
 	mutex_unlock(&w->mu);
 	return state;
 }
 
-/* A seed that is not running has no list, so it does not count. */
+/* A seed that refuses connections is not running and lists no members, so it
+ * does not count as silent. */
 const char *watch_doubt(struct watch *w)
 {
 	const char *doubt = NULL;
@@ -437,7 +461,7 @@ const char *watch_doubt(struct watch *w)
 		doubt = DOUBT "most seeds have not answered in time";
 	else if (silent > complete)
 		doubt = DOUBT "most seeds are unreachable or reject the key";
-	if (knows_all_locked(w))
+	if (is_list_complete_locked(w))
 		doubt = NULL;
 	mutex_unlock(&w->mu);
 	return doubt;
@@ -448,7 +472,7 @@ bool watch_knows_all(struct watch *w)
 	bool all;
 
 	mutex_lock(&w->mu);
-	all = knows_all_locked(w);
+	all = is_list_complete_locked(w);
 	mutex_unlock(&w->mu);
 	return all;
 }
@@ -460,7 +484,7 @@ uint64_t watch_edition(struct watch *w)
 
 	mutex_lock(&w->mu);
 	sum = w->complete;
-	known = knows_all_locked(w) && roster_dials(w->roster) == 0;
+	known = is_list_complete_locked(w) && roster_dials(w->roster) == 0;
 	for (unsigned i = 0; i < w->source_count; i++) {
 		sum = sum * EDITION_FACTOR * EDITION_FACTOR +
 		      w->sources[i].edition;
@@ -485,7 +509,7 @@ void watch_close(struct watch *w)
 {
 	if (w == NULL)
 		return;
-	stop_sources(w);
+	stop_seed_threads(w);
 	pool_join(w->dials);
 	roster_free(w->roster);
 	cond_destroy(&w->progress);

@@ -1,7 +1,7 @@
-/* Keeps a roster (core/registry/roster.h) current: a thread and a connection
- * for each seed, and a pool for dials. It needs no running peer. One thread
- * calls these functions.
- */
+/* A watch keeps a member list (core/registry/roster.h) up to date. It polls
+ * each seed in a thread of its own, and dials members from a thread pool if the
+ * seeds disagree about them. The process need not have joined the network. Only
+ * one thread may call these functions. */
 #ifndef ROSTER_WATCH_H
 #define ROSTER_WATCH_H
 
@@ -9,20 +9,25 @@
 #include "io/transport/keys.h"
 
 struct watch_options {
-	struct keys *keys; /* NULL: none */
-	struct log *log;   /* NULL: warnings go to stderr */
-	/* Called under watch.mu, so it may only queue; or NULL. */
+	struct keys *keys; /* The network keys; NULL if the network has none. */
+	struct log *log;   /* Receives warnings. If NULL, they go to stderr. */
+	/* Called when a member joins or dies. It runs under watch.mu, so it
+	 * must only queue the event. NULL if the list is read just once. */
 	roster_taker *changed;
 	void *ctx;
-	bool current;      /* as in roster_host */
-	bool quiet;        /* no warnings about seeds */
-	bool edition_only; /* it reads no members; see watch_edition */
-	const struct member_record *only; /* as in roster_host */
+	bool current; /* Report the members of the initial list as joins too. */
+	bool quiet;   /* Suppresses the warnings about failing seeds. */
+	/* Fetch only the list's version (watch_edition), not its members. */
+	bool edition_only;
+	/* If not NULL, ask only for members with this record's name or address.
+	 * Such a watch is good for one reading only. */
+	const struct member_record *only;
 };
 
 struct watch;
 
-/* Starts the threads. Keeps no pointer into c. ERR_NOMEM, ERR_SYSTEM. */
+/* Creates a watch and starts its threads. The configuration is copied. Fails
+ * with ERR_NOMEM or ERR_SYSTEM. */
 enum err MUST_CHECK watch_start(struct watch **out, const struct config *c,
 				const struct watch_options *o);
 /* Applies new seeds and timeouts, and keeps the members. After ERR_NOMEM or
@@ -31,18 +36,21 @@ enum err MUST_CHECK watch_configure(struct watch *w, const struct config *c);
 
 enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
 
-/* Waits for the first list, at most until the deadline. Without `changed`, it
- * does not wait long for a seed whose list is not needed. */
+/* Waits for the initial member list, at most until the deadline. A watch
+ * without a `changed` callback waits only briefly for slow seeds once enough
+ * others have answered. */
 enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
-/* Returns a static sentence if members may be missing, and otherwise NULL. */
+/* Returns a static text that says why the member list may be incomplete, or
+ * NULL. */
 const char *watch_doubt(struct watch *w);
 /* Whether enough seeds gave complete lists that no member can be missing. */
 bool watch_knows_all(struct watch *w);
-/* Returns a number that stays the same while the same seeds answer and report
- * no change. It is 0 if the list is uncertain, or a seed is too old to tell. */
+/* Returns a version number for the member list, which stays the same while the
+ * same seeds answer and report no change. It is 0 if the list is uncertain, or
+ * a seed is too old to report changes. */
 uint64_t watch_edition(struct watch *w);
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx);
-/* Stops its threads and frees it. NULL is fine. */
+/* Stops the watch's threads and frees it. Accepts NULL. */
 void watch_close(struct watch *w);
 
 #endif

@@ -3,7 +3,8 @@
 #include "engine/member/hub/hub_impl.h"
 #include "io/net/sock.h"
 
-/* An idle link has no recent round trip, and a new connection no short one. */
+/* Two sockets are compared, because an idle link has no recent round-trip time,
+ * and a new connection has no baseline from an idle uplink. */
 bool hub_uplink_is_idle(struct hub *h, int fd)
 {
 	bool idle = false;

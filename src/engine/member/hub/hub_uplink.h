@@ -1,11 +1,13 @@
-/* Tests through the links whether this machine's uplink is idle (R30). */
+/* Uses the round-trip times of the links to test whether this machine's uplink
+ * is idle (R30). */
 #ifndef MEMBER_HUB_UPLINK_H
 #define MEMBER_HUB_UPLINK_H
 
 #include "engine/member/hub/hub.h"
 
-/* Tells whether a new connection is about as prompt as some link at its best.
- */
+/* Returns whether the round-trip time of the new connection `fd` is close to
+ * the shortest that some link has seen, which means that the uplink is not
+ * congested. */
 bool hub_uplink_is_idle(struct hub *h, int fd);
 
 #endif

@@ -33,8 +33,9 @@ void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx)
 	mutex_unlock(&h->mu);
 }
 
-/* A new machine that is cut off counts as single for messages. For values it
- * counts as alone only if the seeds confirm that there is no other peer. */
+/* For messages, a new machine without a connection counts as the only one in
+ * its network. Values are stricter: it counts as alone only if the seeds
+ * confirm that there is no other peer. */
 struct value_outlook hub_value_outlook(struct hub *h, enum disk_state disk)
 {
 	bool single = hub_outlook(h).single;

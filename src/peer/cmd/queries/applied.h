@@ -1,19 +1,24 @@
-/* --applied, and --confirm of writes. Main thread, once in a process; all
- * return an exit status. */
+/* Implements --applied, and --confirm of writes. The state is static, so a
+ * process can wait only once, in its main thread. All functions return an exit
+ * status. */
 #ifndef PEER_CMD_APPLIED_H
 #define PEER_CMD_APPLIED_H
 
 #include "io/settings/options.h"
 #include "wire/record.h"
 
-/* Checks that --applied can follow a write of that many keys, and notes the
- * members that must answer. Without that option it does nothing. */
+/* Call this before writing `keys` keys. With --applied, it checks that the wait
+ * is possible, and records the members that must answer. Otherwise it does
+ * nothing. */
 int applied_prepare(const struct options *o, size_t keys);
-/* Waits for the writes with those stamps. */
+/* Waits until the members' hooks have applied the writes that `stamps`
+ * identifies. */
 int applied_await(struct options *o, struct bytes stamps);
-/* Likewise for --confirm. */
+/* Waits until the members have received the writes that `stamps` identifies
+ * (--confirm). */
 int command_confirm_writes(struct options *o, struct bytes stamps);
-/* Asks without a write: for the records that match the patterns, or for all. */
+/* Runs --applied without a write: asks about the existing keys that match the
+ * patterns on the command line, or about all keys. */
 int command_applied(struct options *o);
 
 #endif

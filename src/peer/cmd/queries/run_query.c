@@ -16,24 +16,29 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define PIPED_MS 50 /* for the writer of a pipe that has just started */
+/* How long to wait for data on stdin, since the pipe's writer may have only
+ * just started. */
+#define PIPED_MS 50
 #define PING_MS 10000
-#define PAUSE_FIRST_MS 125 /* between pings */
+/* The initial pause between pings for --await-restart. */
+#define PAUSE_FIRST_MS 125
 #define PAUSE_MAX_MS 15000
 
-/* --- one group at a time --- */
+/* --- querying one group of members at a time (--batch) --- */
 
 struct batches {
 	const struct options *options;
 	struct request *request;
-	struct sheet plan; /* the members at the start */
+	/* The members to query, as listed when the command started. */
+	struct sheet plan;
 	struct tally tally;
 	bool stopped;
-	size_t cut_off; /* members that restarted before they answered */
+	/* The number of members that restarted before they answered. */
+	size_t cut_off;
 	struct buf lines, summary;
 };
 
-static void report_rows(struct batches *b, struct sheet *s)
+static void count_and_print_rows(struct batches *b, struct sheet *s)
 {
 	char text[80];
 
@@ -60,9 +65,10 @@ static void set_outcome(struct sheet_row *r, enum outcome outcome)
 	r->line = NULL;
 }
 
-/* Pings the members of the rows that are not settled, at any address. */
-static void ping_open(const struct batches *b, const struct sheet *s,
-		      struct sheet *pings)
+/* Pings the members whose result is still pending, also at a new address, and
+ * stores the results in *pings. */
+static void ping_pending_members(const struct batches *b, const struct sheet *s,
+				 struct sheet *pings)
 {
 	static struct options brief;
 	struct request q = { .name = CONFIG_QUERY_PING };
@@ -80,15 +86,17 @@ static void ping_open(const struct batches *b, const struct sheet *s,
 					      &(struct attach){ 0 });
 	brief.no_cancel = false;
 	query_describe(&brief, &q);
-	q.selection = (struct selection){ "", "" }; /* tags may change */
+	/* Drop the selection, because a member may restart with other tags. */
+	q.selection = (struct selection){ "", "" };
 	q.group = buf_said(&group);
 	(void)query_round(&brief, &q, pings);
 	buf_free(&group);
 	buf_free(&names);
 }
 
-/* Sleeps before the next ping, for half of the wait so far. */
-static void back_off(int64_t begun_ms, int64_t end_ms)
+/* Sleeps before the next ping. The pause grows to half of the time waited so
+ * far, up to PAUSE_MAX_MS. */
+static void sleep_before_ping(int64_t begun_ms, int64_t end_ms)
 {
 	int ms = PAUSE_FIRST_MS + (int)(clock_ms() - begun_ms) / 2;
 
@@ -96,20 +104,22 @@ static void back_off(int64_t begun_ms, int64_t end_ms)
 	(void)poll(NULL, 0, clock_sooner(ms, clock_left(end_ms)));
 }
 
-/* Waits until the group is listed: a seed may have restarted with the last one.
- * Also notes daemons that share a name with its members. */
-static void await_listing(const struct batches *b, struct sheet *group)
+/* Waits until the seeds list the group's members, because a seed may have
+ * restarted along with the previous group. Also marks members that share their
+ * name with another daemon. */
+static void wait_until_group_listed(const struct batches *b,
+				    struct sheet *group)
 {
 	int64_t begun_ms = clock_ms(), end_ms = begun_ms + b->options->wait_ms;
 
-	for (bool listed;; back_off(begun_ms, end_ms)) {
+	for (bool listed;; sleep_before_ping(begun_ms, end_ms)) {
 		struct sheet pings = { 0 };
 
-		ping_open(b, group, &pings);
+		ping_pending_members(b, group, &pings);
 		for (size_t i = 0; i < pings.count; i++)
 			for (size_t k = 0;
-			     pings.rows[i].twin && k < group->count; k++)
-				group->rows[k].twin |=
+			     pings.rows[i].ambiguous && k < group->count; k++)
+				group->rows[k].ambiguous |=
 					snapshot_by_name(&pings.rows[i],
 							 &group->rows[k]) == 0;
 		listed = pings.count >= group->count;
@@ -119,8 +129,8 @@ static void await_listing(const struct batches *b, struct sheet *group)
 	}
 }
 
-/* Waits until the members are back as new runs. A restart may have cut off the
- * answer, so `disconnected` can still become a success. */
+/* Waits until the members answer with a new incarnation. A restart may have cut
+ * off the query's answer, so `disconnected` can still become a success. */
 static void await_restarts(struct batches *b, struct sheet *s)
 {
 	int64_t begun_ms = clock_ms(), end_ms = b->request->deadline_ms;
@@ -136,8 +146,8 @@ static void await_restarts(struct batches *b, struct sheet *s)
 	while (open > 0) {
 		struct sheet pings = { 0 };
 
-		back_off(begun_ms, end_ms);
-		ping_open(b, s, &pings);
+		sleep_before_ping(begun_ms, end_ms);
+		ping_pending_members(b, s, &pings);
 		for (size_t i = 0; i < s->count; i++) {
 			struct sheet_row *r = &s->rows[i];
 			enum outcome now = sheet_judge_restart(&pings, r);
@@ -155,9 +165,10 @@ static void await_restarts(struct batches *b, struct sheet *s)
 	}
 }
 
-/* Runs the query on those members of the plan, and reports them. own: the group
- * is the local daemon, which may restart while it serves the request. */
-static int run_group(struct batches *b, struct sheet group, bool own)
+/* Runs the query on one group of members, and prints their results. `own` says
+ * that the group is the local daemon, which may restart while it serves the
+ * request. */
+static int query_member_group(struct batches *b, struct sheet group, bool own)
 {
 	struct request *q = b->request;
 	struct sheet results = { 0 }, *rows = &group;
@@ -168,7 +179,7 @@ static int run_group(struct batches *b, struct sheet group, bool own)
 	for (size_t i = 0; i < group.count; i++)
 		request_add_member(&text, &group.rows[i].member, false);
 	if (b->options->await_restart)
-		await_listing(b, &group);
+		wait_until_group_listed(b, &group);
 	q->group = buf_text(&text);
 	q->deadline_ms = clock_ms() + b->options->wait_ms;
 	if (q->group != NULL)
@@ -187,15 +198,16 @@ static int run_group(struct batches *b, struct sheet group, bool own)
 		buf_fmt(&b->summary, "%s; ", buf_said(&results.notes));
 	if (status == EXIT_DONE && b->options->await_restart)
 		await_restarts(b, rows);
-	report_rows(b, rows);
+	count_and_print_rows(b, rows);
 	sheet_free(&results);
 	buf_free(&text);
 	return status;
 }
 
-/* Moves rows to the front, and returns their number: those that are not to be
- * started, and with `last` all that have another address. */
-static size_t put_first(struct sheet *s, const struct addr *last)
+/* Moves the rows of members that will not be queried to the front, and returns
+ * how many rows it has put there. If `last` is given, the rows with any other
+ * address are moved too, so that `last` ends up at the back. */
+static size_t move_rows_to_front(struct sheet *s, const struct addr *last)
 {
 	size_t n = 0;
 
@@ -211,22 +223,25 @@ static size_t put_first(struct sheet *s, const struct addr *last)
 	return n;
 }
 
-/* Runs the plan. A restart of this machine may end the command or its daemon,
- * so it comes last, and alone. */
-static int run_groups(struct batches *b)
+/* Queries the groups one after another, and starts no more after a failure.
+ * With --await-restart the local machine comes last and alone, because its
+ * restart may end this command or its daemon. */
+static int query_all_groups(struct batches *b)
 {
 	const struct options *o = b->options;
 	struct sheet *plan = &b->plan;
 	struct attach own = { 0 };
 	bool has_own =
 		o->await_restart && attach_probe(options_profile(o), &own);
-	size_t done = put_first(plan, NULL);
-	size_t others =
-		has_own ? put_first(plan, &own.daemon.addr) : plan->count;
+	size_t done = move_rows_to_front(plan, NULL);
+	size_t others = has_own ? move_rows_to_front(plan, &own.daemon.addr)
+				: plan->count;
 	int status = EXIT_DONE;
 
-	report_rows(b, &(struct sheet){ plan->rows, .count = done });
-	b->stopped = false; /* they were absent from the start */
+	count_and_print_rows(b, &(struct sheet){ plan->rows, .count = done });
+	/* Machines that were absent from the start do not stop the other
+	 * groups. */
+	b->stopped = false;
 	while (done < plan->count) {
 		struct sheet group = { plan->rows + done,
 				       .count = done < others ? others - done
@@ -236,9 +251,9 @@ static int run_groups(struct batches *b)
 			group.count = (size_t)o->batch;
 		done += group.count;
 		if (b->stopped)
-			report_rows(b, &group);
+			count_and_print_rows(b, &group);
 		else
-			status = run_group(b, group, done > others);
+			status = query_member_group(b, group, done > others);
 	}
 	return status;
 }
@@ -256,7 +271,7 @@ static int run_batches(struct batches *b)
 		buf_str(&b->summary, buf_said(&plan->notes));
 		return status;
 	}
-	status = run_groups(b);
+	status = query_all_groups(b);
 	tally_text(&b->tally, q, "succeeded", &b->summary);
 	if (b->cut_off > 0)
 		buf_fmt(&b->summary,
@@ -282,8 +297,9 @@ static int ask_in_batches(const struct options *o, struct request *q)
 	return query_finish(status, &b.lines, &b.summary);
 }
 
-/* Returns the reason for a failure, or NULL. */
-static const char *read_data(const struct options *o, struct buf *data)
+/* Reads the query's input from --file or the command line. Returns NULL, or an
+ * error text. */
+static const char *read_query_input(const struct options *o, struct buf *data)
 {
 	if (o->file != NULL) {
 		if (files_read_path(o->file, QUERY_DATA_MAX, data) ==
@@ -314,7 +330,7 @@ static void warn_of_stdin(const struct options *o)
 int command_query(struct options *o)
 {
 	struct buf data = { 0 }, text = { 0 };
-	const char *why = read_data(o, &data);
+	const char *why = read_query_input(o, &data);
 	struct request q = { .name = o->query,
 			     .data = query_encode(&data, &text) };
 	int status = EXIT_FAILED;

@@ -4,7 +4,7 @@
 
 #include "io/settings/options.h"
 
-/* Returns the exit status. */
+/* Runs the `query` command, and returns its exit status. */
 int command_query(struct options *o);
 
 #endif
