@@ -3,6 +3,7 @@
 
 #include "engine/member/answer/query.h"
 #include "engine/member/answer/query_queue.h"
+#include "io/os/clock.h"
 
 WRAP(query_serve);
 
@@ -23,10 +24,13 @@ static void check_if_idle(struct member *me, unsigned ended_so_far)
 bool __wrap_query_serve(struct member *me, struct talk *t, struct conn *conn,
 			const struct msg_query *q, int64_t *invited_ms)
 {
+	int64_t begun_ms = clock_ms();
 	bool more;
 
 	started++;
 	more = __real_query_serve(me, t, conn, q, invited_ms);
+	/* The next query's timeout counts from this answer. */
+	INVARIANT(*invited_ms >= begun_ms);
 	check_if_idle(me, ++ended);
 	return more;
 }

@@ -3,17 +3,20 @@
 #include "invariant.h"
 
 #include "engine/query/namesakes.h"
+#include "engine/query/narrow.h"
 #include "wire/machine.h"
 
 #include <string.h>
 
 WRAP(round_run);
+WRAP(narrow_census);
 WRAP(namesake_hides_machine);
 WRAP(namesake_note_winner);
 WRAP(namesakes_release);
 
 /* A second count of the results that this thread's round has reported. */
 static _Thread_local struct recount {
+	const struct request *original;
 	const struct member_task *reporting;
 	bool hides_machine;
 	struct tally tally;
@@ -41,8 +44,22 @@ enum err __wrap_round_run(const struct request *q,
 	/* With --all or --machine, each round counts the absent anew. */
 	if (o->findings != NULL && request_counts_absent(q))
 		INVARIANT(o->findings->absent == 0);
-	recount = (struct recount){ 0 };
+	/* Only the first round of a wait warns about the seeds. */
+	if (o->findings != NULL && q->group != NULL)
+		INVARIANT(o->snapshot.quiet);
+	recount = (struct recount){ .original = q };
 	return __real_round_run(q, o, lines, summary);
+}
+
+/* A census after a narrow one repeats no warning about the seeds. */
+bool __wrap_narrow_census(struct snapshot *out, const struct request *q,
+			  struct snapshot_options *how, struct bytes machines,
+			  enum err *e)
+{
+	bool taken = __real_narrow_census(out, q, how, machines, e);
+
+	INVARIANT(!taken || how->quiet);
+	return taken;
 }
 
 /* A round calls this function first for each result that it reports. */
@@ -116,6 +133,20 @@ void __wrap_namesake_note_winner(const struct query_round *r,
 	__real_namesake_note_winner(r, t);
 }
 
+/* A round of all members times its census, and does not charge a command for
+ * it. If no time is left to wait for states, the round is a final check. */
+static void check_times(const struct query_round *r)
+{
+	const struct request *q = r->caller.request;
+
+	if (q->call == NULL && q->list == NULL)
+		INVARIANT(q->keeps_list == (r->list_ms == 0));
+	if (!q->for_program && r->list_ms > 0)
+		INVARIANT(q->deadline_ms > recount.original->deadline_ms);
+	if (r->caller.states && q->repeat_until_ms != 0)
+		INVARIANT(q->repeat_until_ms >= r->caller.waiting_ms);
+}
+
 /* After each pass over the tasks, the round's counters match a recount. */
 void __wrap_namesakes_release(struct query_round *r)
 {
@@ -126,5 +157,7 @@ void __wrap_namesakes_release(struct query_round *r)
 	INVARIANT(r->done == done);
 	INVARIANT(r->unchanged == recount.unchanged);
 	INVARIANT(memcmp(&r->tally, &recount.tally, sizeof r->tally) == 0);
+	if (r->caller.request->group == NULL)
+		check_times(r);
 	__real_namesakes_release(r);
 }
