@@ -84,3 +84,15 @@ TEST(idle_time_is_no_silence_and_old_answers_are_forgotten)
 	answer_pace_resume(&p, 90000);
 	assert_true(query_may_wait(&p, 65, 90000, 120000));
 }
+
+TEST(a_quick_answer_before_a_slow_period_is_forgotten)
+{
+	struct answer_pace p = { 0 };
+
+	answer(&p, 1, 10);
+	answer_pace_resume(&p, 100);
+	for (int i = 0; i < 64; i++)
+		answer_pace_note(&p, 1600, 1500);
+	answer_pace_resume(&p, 2000);
+	assert_false(query_may_wait(&p, 65, 2000, 32000));
+}
