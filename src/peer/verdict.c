@@ -15,7 +15,7 @@ int exit_status_of(enum err e)
 	case ERR_TIMEOUT:   /* no daemon answers */
 		return EXIT_UNREACHABLE;
 	case ERR_CONFIG:
-	case ERR_VERSION: /* the journal has an unsupported format */
+	case ERR_VERSION: /* a later release wrote a state file */
 		return EXIT_CONFIG;
 	default:
 		return EXIT_FAILED;

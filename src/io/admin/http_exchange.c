@@ -238,10 +238,10 @@ static const char *get_header(struct MHD_Connection *c, const char *name)
 	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
 
-/* Returns whether the client asks for an open connection, or is a library with
- * a connection pool that posts in a burst. Any other may rely on
- * "Connection: close": a script reads to the end of the stream, and a simple
- * library does not expect its idle connection to end at a restart. */
+/* Returns whether the client asks for keep-alive, or looks like a library with
+ * a connection pool that posts in a burst. Other clients may rely on
+ * "Connection: close": a script reads until EOF, and a simple library does not
+ * expect a restart to close its idle connection. */
 static bool wants_keep_alive(const struct http_exchange *x)
 {
 	struct MHD_Connection *c = x->connection;

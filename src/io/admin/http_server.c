@@ -127,9 +127,9 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	return MHD_YES;
 }
 
-/* Keeps the connection open after a completed POST. If the client reuses it, it
- * gets no timeout, which could coincide with the next POST; TCP keepalive
- * detects a machine that is gone. */
+/* Ends a request, and prepares a keep-alive connection for the next one. If the
+ * client is known to reuse the connection, it gets no idle timeout, which could
+ * coincide with the next POST; TCP keepalive detects a machine that is gone. */
 static void on_request_completed(void *ctx, struct MHD_Connection *connection,
 				 void **state,
 				 enum MHD_RequestTerminationCode code)

@@ -59,8 +59,8 @@ static bool is_virtual_bridge(const char *interface)
 	       strspn(interface + 3, "0123456789abcdef") == 12;
 }
 
-/* Uses ioctl, because getifaddrs needs netlink, which our systemd units forbid.
- * Interface aliases, such as "eth0:1", are skipped. */
+/* Uses ioctl, because getifaddrs needs netlink, which our systemd units forbid
+ * by default. Interface aliases, such as "eth0:1", are skipped. */
 void interfaces_outward(struct addr *a)
 {
 	/* The address that the NAT of VirtualBox and QEMU gives a guest. */

@@ -34,8 +34,8 @@
 enum err MUST_CHECK lookup(const char *host, uint16_t port, struct waker *w,
 			   int64_t patience_ms,
 			   struct addr out[SOCK_RESOLVE_MAX], size_t *n);
-/* Caps every later wait for a look-up in this process at `ms`, or at
- * LOOKUP_GUESS_MS if that is longer. */
+/* From now on, no caller in this process waits for a look-up that has already
+ * run for `ms`, or for LOOKUP_GUESS_MS if that is longer. */
 void lookup_limit(int64_t ms);
 /* Looks up the names of all seeds at once, and waits until the deadline at
  * most. lookup_last has the results. */
@@ -52,8 +52,8 @@ size_t lookup_last(const char *host, uint16_t port,
  * be outdated: the last look-up's error, or else ERR_TIMEOUT if one still runs.
  * Returns ERR_OK if they are current. */
 enum err lookup_doubt(const char *host);
-/* Returns the error for which a name's cached addresses are being used, if it
- * has changed since the last call, and otherwise ERR_OK. After ERR_NOT_FOUND,
+/* Returns the look-up error that has forced a name onto its cached addresses,
+ * or ERR_OK if there is none or it was already reported. After ERR_NOT_FOUND,
  * nothing more is reported until the name resolves again. */
 enum err lookup_news(const char *host);
 /* Starts a look-up even if one is running, because that one may use outdated

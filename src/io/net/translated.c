@@ -60,8 +60,8 @@ bool translated_leads_here(const struct addr *a)
 }
 
 /* Binds (with `own`) or connects to the abstract socket that marks a local
- * seed. All users of the network namespace see it, and exactly these reach the
- * seed over loopback. */
+ * seed. An abstract socket is visible to all users in its network namespace,
+ * which is exactly where loopback reaches the seed. */
 static int open_marker_socket(const struct config_seed *seed, bool own)
 {
 	struct hostport_text text = hostport_text(seed->host, seed->port);

@@ -86,7 +86,8 @@ enum err MUST_CHECK directory_check(const char *path, struct buf *why);
  * is missing. Sets errno if not. */
 bool directory_would_do(const char *path);
 /* Returns whether only root and `uid` can change the directory or a component
- * of its path. In a sticky directory such as /tmp, root must own the entry. */
+ * of its path. The path may lead through a sticky directory such as /tmp only
+ * if root owns the next component. */
 bool directory_is_exclusive(const char *path, uid_t uid);
 
 /* Creates the parent directories of `path`, as mkdir -p does. Returns 0 or the

@@ -19,8 +19,9 @@ bool tree_list(int folder, struct buf *names);
 void tree_list_free(struct buf *names);
 /* Returns name `i` of a list from tree_list, or NULL past its end. */
 const char *tree_name_at(const struct buf *names, size_t i);
-/* Removes an entry recursively, like rm -rf, but enters no mount point. After a
- * failure, it still removes all that it can. */
+/* Removes an entry recursively, like rm -rf, but enters no mount point. A
+ * missing entry is no error. After a failure, it still removes all that it
+ * can. */
 bool tree_erase(int folder, const char *name);
 
 #endif

@@ -1,5 +1,5 @@
-/* The default paths of an installed program. Each function reads envp, which
- * may be NULL, and takes only absolute paths from it. Any thread. */
+/* The default paths of an installed program. An `envp` argument may be NULL,
+ * and only absolute paths are taken from it. Thread-safe. */
 #ifndef IO_PLACES_H
 #define IO_PLACES_H
 

@@ -23,8 +23,9 @@ struct profile options_profile(const struct options *o)
 		/* `send` and `receive` write no log unless --log-dir is
 		 * given. */
 		.has_log = daemon || o->log_dir_given,
-		/* `send` ignores the configured hooks; otherwise a hook that
-		 * runs it would trigger itself forever. */
+		/* `send` and `receive` run hooks only if --set gives a hook
+		 * setting. Otherwise a hook that runs `send` would trigger
+		 * itself forever. */
 		.has_hooks = daemon || o->hooks_given,
 		/* A program that only sends gets no HTTP server, because it
 		 * exits before its metrics could be scraped. */

@@ -26,8 +26,9 @@ struct profile {
 	/* The parsed options, kept for reloading the configuration. */
 	const struct options *options;
 
-	/* The program is a daemon. Any other program publishes, subscribes, or
-	 * both. */
+	/* False for send, receive, trace and libseedpeer, which publish or
+	 * subscribe. True for a daemon, but also for commands that run no
+	 * peer. */
 	bool daemon;
 	bool publishes, subscribes;
 	/* The program may publish by some means, so with [security] sign it
@@ -48,8 +49,9 @@ struct profile {
 	const char *topics; /* the topic filter of the program's subscription */
 	bool ordered, since_last;
 	int64_t wait_ms;
-	/* The timeout wait_ms restarts while the daemon holds messages back for
-	 * a slow neighbor. */
+	/* The wait for acknowledgements restarts while the daemon holds
+	 * messages back for a slow neighbor, up to a total of wait_ms for each
+	 * message. */
 	bool outlasts_holds;
 };
 

@@ -52,8 +52,9 @@ struct reading {
 	const struct task *by_word;
 	bool full_help;          /* the user typed --help rather than -h */
 	const char *after[ROWS]; /* the operand directly after each option */
-	/* The last option, if the command line ends before its value; otherwise
-	 * NULL. */
+	/* The option whose value is missing at the end of the command line, or
+	 * NULL. A task that lacks its first operand, such as "query", counts as
+	 * its option. */
 	const struct row *lacks_value;
 	int wrong_count; /* how many options getopt has rejected */
 	/* getopt's result and optopt for the first rejected option. */

@@ -24,8 +24,9 @@ struct dialing {
 	/* As a last resort, accept a member that answers at `to` but reports
 	 * another address. */
 	bool any_member;
-	/* No seed would dial this address, so do not try through one, unless
-	 * the address is relayed. */
+	/* Do not try through a seed, unless the address is relayed. Callers set
+	 * this for a member that the seeds do not list, or whose last dial has
+	 * failed. */
 	bool unlisted;
 	/* The connection will be long-lived, so retry the direct route even if
 	 * a seed has connected first. */

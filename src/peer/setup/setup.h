@@ -15,9 +15,9 @@
 
 /* Runs init or join, and returns the exit status. */
 int setup_run(const struct options *o);
-/* Call this after the peer has failed to start. If it was run without a task on
- * a machine that already has a daemon, prints the commands that the user may
- * have meant. */
+/* Call this after the peer has failed to start. If it had no arguments other
+ * than -c, and this machine's daemon is running or is a system service, prints
+ * the commands that the user may have meant. */
 void setup_suggest(const struct options *o);
 
 #endif
