@@ -16,7 +16,8 @@ bool channel_pair(int type, int ends[2])
 
 	if (socketpair(AF_UNIX, type | SOCK_CLOEXEC, 0, ends) != 0)
 		return false;
-	/* A packet must fit whole, whatever net.core.wmem_default is. */
+	/* Enlarge the send buffers, because the largest packet must fit even if
+	 * net.core.wmem_default is small. */
 	for (int i = 0; type == SOCK_SEQPACKET && i < 2; i++)
 		setsockopt(ends[i], SOL_SOCKET, SO_SNDBUF,
 			   &(int){ 2 * QUESTION_MAX }, sizeof(int));
@@ -25,8 +26,9 @@ bool channel_pair(int type, int ends[2])
 	return true;
 }
 
-/* A read with a timeout fails with EINTR when a stopped process continues. */
-static ssize_t read_again(void *fd, char *bytes, size_t size)
+/* Reads from a socket, and retries on EINTR, which a read with a timeout
+ * returns after SIGSTOP and SIGCONT. */
+static ssize_t read_retrying_eintr(void *fd, char *bytes, size_t size)
 {
 	return receive_uninterrupted(*(int *)fd, bytes, size, 0);
 }
@@ -34,7 +36,8 @@ static ssize_t read_again(void *fd, char *bytes, size_t size)
 FILE *channel_reader(int *fd)
 {
 	return allocated(fopencookie(
-		fd, "r", (cookie_io_functions_t){ .read = read_again }));
+		fd, "r",
+		(cookie_io_functions_t){ .read = read_retrying_eintr }));
 }
 
 bool channel_reply(int channel, const struct reply *reply, int fd)

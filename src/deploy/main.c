@@ -1,4 +1,4 @@
-/* seedpeer-deploy installs signed files on the machines of a network. This file
+/* Seedpeer-deploy installs signed files on the machines of a network. This file
  * reads the command line. The folders beside it are:
  *
  *   pure/    formats and decisions, without I/O
@@ -7,8 +7,7 @@
  *            keeper.c network keys, and respond.c runs commands and checks
  *   keys/    the commands that change the network key, which run as root
  *   client/  all that uses the daemon: the other commands, and the
- *            agent's courier (releases) and messenger (questions)
- */
+ *            agent's courier (releases) and messenger (questions). */
 #include "base/crypto.h"
 #include "deploy/command.h"
 #include "deploy/pure/target.h"
@@ -20,7 +19,9 @@
 #include <signal.h>
 #include <unistd.h>
 
-#define CHECK_WAIT_MS 90000 /* more than the default timeout of a step */
+/* The default --wait of `deploy check`. It exceeds a step's default timeout of
+ * 60 s. */
+#define CHECK_WAIT_MS 90000
 #define QUOTE_HINT "put the whole command in quotes"
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
@@ -59,8 +60,8 @@ static const struct option_row {
 static const struct command_row {
 	const char *name;
 	int (*run)(const struct arguments *a);
-	int min, max;      /* operands */
-	const char *takes; /* the ids of its options */
+	int min, max;      /* the permitted number of operands */
+	const char *takes; /* the option_row.id of each permitted option */
 	const char *operands, *text;
 } commands[] = {
 	{ "push", command_push, 1, 2, "srbomtawnDjc",
@@ -92,7 +93,7 @@ static const struct command_row {
 };
 
 /* Prints the help of a command, or the list of commands for NULL. */
-static int help(const struct command_row *only)
+static int print_help(const struct command_row *only)
 {
 	const char *program = program_invocation_short_name;
 
@@ -124,15 +125,17 @@ static int help(const struct command_row *only)
 	return EXIT_DONE;
 }
 
-/* Appends to a list. An empty item would select every machine. */
-static bool add_item(struct buf *list, const char *item, const char *fault)
+/* Appends an option's value to a comma-separated list. Fails if `fault` is set,
+ * or the value is empty, which would select every machine. */
+static bool append_list_item(struct buf *list, const char *item,
+			     const char *fault)
 {
 	buf_fmt(list, "%s%s", list->len > 0 ? "," : "", item);
 	return (*item != '\0' && fault == NULL) ||
 	       FAIL("%s", fault != NULL ? fault : "the value is empty");
 }
 
-static bool take_option(struct arguments *a, int id, const char *value)
+static bool apply_option(struct arguments *a, int id, const char *value)
 {
 	a->config = id == 'c' ? value : a->config;
 	a->key = id == 's' ? value : a->key;
@@ -151,11 +154,13 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	a->indirect |= id == 'i';
 	a->remove |= id == 'r';
 	if (id == 'm')
-		return add_item(&a->machines, value, about_name_fault(value));
+		return append_list_item(&a->machines, value,
+					about_name_fault(value));
 	if (id == 'k')
-		return add_item(&a->kept, value, NULL);
+		return append_list_item(&a->kept, value, NULL);
 	if (id == 't')
-		return add_item(&a->tags, value, about_tags_fault(value));
+		return append_list_item(&a->tags, value,
+					about_tags_fault(value));
 	if (id == 'b')
 		return (decimal_read(value, strlen(value), INT_MAX,
 				     &a->batch) &&
@@ -164,14 +169,16 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	return id != 'w' || duration_parse(value, &a->wait_ms);
 }
 
-/* Fails for the option that getopt_long has refused, starting at argv[from]. */
-static bool refuse_option(int id, char **argv, int from)
+/* Sets the error for an option that getopt_long has refused, and returns false.
+ * `from` is optind from before that call. */
+static bool fail_invalid_option(int id, char **argv, int from)
 {
 	const char *word = argv[optind - 1];
 
 	if (id == ':')
 		return FAIL("%s needs a value", word);
-	/* Within a word such as -la, optind has not passed it yet. */
+	/* Inside a group of short options such as -la, optind still points to
+	 * the group. */
 	if (optind == from || word[0] != '-' || word[1] == '\0')
 		word = argv[optind];
 	return FAIL("invalid option '%s'", word);
@@ -182,7 +189,8 @@ static bool refuse_option(int id, char **argv, int from)
 static bool read_options(struct arguments *a, int argc, char **argv,
 			 bool given[CHAR_MAX])
 {
-	/* Released abbreviations that would now be ambiguous come last. */
+	/* The extra entries keep abbreviations working that earlier releases
+	 * accepted, and that newer options would make ambiguous. */
 	struct option names[COUNT(options) + 5] = {
 		[COUNT(options)] = { "d", no_argument, NULL, 'n' },
 		{ "dr", no_argument, NULL, 'n' },
@@ -200,15 +208,15 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 	     (id = next_option(&p, argc, argv, "+:c:hV", names, &row)) != -1;
 	     given[id] = true, from = optind)
 		if (id == '?' || id == ':')
-			ok = ok && refuse_option(id, argv, from);
-		else if (ok && !take_option(a, id, optarg))
+			ok = ok && fail_invalid_option(id, argv, from);
+		else if (ok && !apply_option(a, id, optarg))
 			ok = FAIL("--%s: %s", names[row].name, error_text());
 	return ok && ((buf_text(&a->machines) != NULL &&
 		       buf_text(&a->tags) != NULL) ||
 		      FAIL("%m"));
 }
 
-static bool check_order(const struct arguments *a)
+static bool check_exclude_arguments(const struct arguments *a)
 {
 	if (a->count > 0 && strcmp(a->operands[0], "-") == 0)
 		return (a->count == 1 && a->since == NULL && a->key == NULL &&
@@ -233,10 +241,12 @@ static bool check_options(const struct command_row *c,
 	return true;
 }
 
-/* Checks `run`; `ok` is the result of read_options. Without quotes, the options
- * of the remote command are taken for ours, as in `run sh -c date`. */
-static bool check_run(const struct command_row *c, const struct arguments *a,
-		      const bool given[CHAR_MAX], bool ok)
+/* Checks the arguments of `deploy run`; `ok` is the result of read_options. It
+ * hints at missing quotes, because in `run sh -c date` the -c is parsed as an
+ * option of deploy. */
+static bool check_run_arguments(const struct command_row *c,
+				const struct arguments *a,
+				const bool given[CHAR_MAX], bool ok)
 {
 	const char *command = a->operands[0];
 
@@ -268,7 +278,7 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 	if (a->diff && !a->dry_run)
 		return FAIL("--diff needs --dry-run");
 	if (fits && c->run == command_exclude)
-		return check_order(a);
+		return check_exclude_arguments(a);
 	if (fits && strchr(c->takes, 'r') != NULL &&
 	    strcmp(a->operands[0], "-") == 0)
 		return (c->run == command_push && a->count == 1 && !a->remove &&
@@ -281,7 +291,7 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 	return fits || FAIL("usage: %s %s", c->name, c->operands);
 }
 
-static int run(int argc, char **argv)
+static int run_command_line(int argc, char **argv)
 {
 	static struct arguments a = { .wait_ms = 300000 };
 	const struct command_row *c = NULL;
@@ -297,13 +307,14 @@ static int run(int argc, char **argv)
 	a.count = argc - optind - 1;
 	if (c != NULL && c->run == command_check && !given['w'])
 		a.wait_ms = CHECK_WAIT_MS;
-	/* `run df -h` must not end with status 0. */
+	/* Check `run` before handling -h, so that an unquoted `run df -h` fails
+	 * instead of printing the help with status 0. */
 	if (c != NULL && c->run == command_run && a.count > 0)
-		ok = check_run(c, &a, given, ok);
+		ok = check_run_arguments(c, &a, given, ok);
 	if (ok && given['V'])
 		return puts("deploy " SEEDPEER_VERSION) < 0;
 	if (ok && given['h'])
-		return help(c);
+		return print_help(c);
 	if (ok &&
 	    (c != NULL ||
 	     FAIL("expected push, status, check, run, bundle, exclude, rekey, "
@@ -322,11 +333,12 @@ int main(int argc, char **argv)
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN);
 	signal(SIGCHLD, SIG_DFL);
-	/* ssh-keygen has the release on stdin, and would ask for a passphrase
-	 * in a window. */
+	/* Make ssh-keygen ask for a passphrase on the terminal. Its stdin
+	 * carries the release, so it would otherwise open a window. */
 	if (isatty(STDIN_FILENO))
 		setenv("SSH_ASKPASS_REQUIRE", "never", 0);
-	status = crypto_init() == ERR_OK ? run(argc, argv) : EXIT_FAILED;
+	status = crypto_init() == ERR_OK ? run_command_line(argc, argv)
+					 : EXIT_FAILED;
 	if (status != EXIT_DONE || (fflush(stdout) == 0 && !ferror(stdout)))
 		return status;
 	SAY("cannot write to stdout");

@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #define UNIT "seedpeer-deploy.service"
-#define SYSTEMCTL_TIMEOUT_MS 3600000 /* a restart awaits the release */
+/* Restarting the agent can take long, because it first finishes a running
+ * installation. */
+#define SYSTEMCTL_TIMEOUT_MS 3600000
 
 static bool write_signers(const char *config, const struct buf *list)
 {
@@ -34,7 +36,7 @@ static bool write_signers(const char *config, const struct buf *list)
 	return ok;
 }
 
-static bool systemctl(char *verb)
+static bool run_systemctl(char *verb)
 {
 	char output[ERROR_MAX];
 
@@ -43,24 +45,24 @@ static bool systemctl(char *verb)
 	       FAIL("cannot %s " UNIT ": %s", verb, error_text());
 }
 
-static void print_config(const char *config)
+static void print_config_option(const char *config)
 {
 	for (printf(" -c '"); *config != '\0'; config++)
 		printf("%s%c", *config == '\'' ? "'\\'" : "", *config);
 	puts("'");
 }
 
-static void print_commands(const char *config)
+static void print_start_instructions(const char *config)
 {
 	printf("At each boot, before the daemons start, run:\n  %s refresh",
 	       program_invocation_name);
-	print_config(config);
+	print_config_option(config);
 	printf("Start the agent with:\n  %s agent", program_invocation_name);
 	if (geteuid() != 0)
 		printf(" --state ~/.local/state/seedpeer-deploy");
 	else if (child_default_user(config) != NULL)
 		printf(" --user %s", child_default_user(config));
-	print_config(config);
+	print_config_option(config);
 }
 
 int command_setup(const struct arguments *a)
@@ -75,8 +77,8 @@ int command_setup(const struct arguments *a)
 	if (!trust_machine(config, &machine) || !write_signers(config, &list))
 		return EXIT_WITH(EXIT_FAILED);
 	if (!run_has_services(config))
-		print_commands(config);
-	else if (systemctl("enable") && systemctl("restart"))
+		print_start_instructions(config);
+	else if (run_systemctl("enable") && run_systemctl("restart"))
 		puts("Running " UNIT);
 	else
 		return EXIT_WITH(EXIT_FAILED);

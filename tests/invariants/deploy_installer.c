@@ -206,7 +206,7 @@ void __wrap_step_log_failure(const char *config, struct target_state *r,
 enum release_outcome __wrap_install_release(struct installer *in,
 					    struct target_state *r,
 					    const struct release *release,
-					    const struct evidence *e)
+					    const struct admission_facts *e)
 {
 	uint64_t old_serial = r->result.serial;
 	enum release_outcome outcome;

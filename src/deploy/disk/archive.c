@@ -4,7 +4,7 @@
 #include <sys/xattr.h>
 
 #define MARK "user.seedpeer"
-#define MARK_BYTES 32 /* few enough to fit in the inode */
+#define MARK_BYTES 32 /* short enough for the xattr to fit in the inode */
 
 /* Where bytes go: to a file, a hash, or both. */
 struct sink {
@@ -13,11 +13,12 @@ struct sink {
 	uint64_t size, max;
 	struct entry last;
 	bool outside_links;
-	bool released;  /* see archive_fingerprint_released */
-	unsigned depth; /* of the last entry of a sparse fingerprint */
+	bool released; /* hash only the files that a release has installed */
+	/* Depth of the last entry that pack_unless_omitted wrote. */
+	unsigned depth;
 };
 
-static bool emit(struct sink *s, const void *bytes, size_t n)
+static bool sink_write(struct sink *s, const void *bytes, size_t n)
 {
 	s->size += n;
 	if (s->size > s->max)
@@ -28,7 +29,7 @@ static bool emit(struct sink *s, const void *bytes, size_t n)
 	       FAIL("cannot write: %m");
 }
 
-static bool emit_from(struct sink *s, FILE *in, uint64_t size)
+static bool sink_copy_from(struct sink *s, FILE *in, uint64_t size)
 {
 	char block[65536];
 
@@ -37,14 +38,14 @@ static bool emit_from(struct sink *s, FILE *in, uint64_t size)
 		if (n == 0)
 			return ferror(in) ? FAIL("cannot read: %m")
 					  : FAIL("the data is truncated");
-		if (!emit(s, block, n))
+		if (!sink_write(s, block, n))
 			return false;
 	}
 	return true;
 }
 
 /* Frees the hash, and flushes the file if all has gone well. */
-static bool finish(struct sink *s, bool ok, struct sum *sum)
+static bool sink_finish(struct sink *s, bool ok, struct sum *sum)
 {
 	sum->size = s->size;
 	sha256_finish(s->hash, sum->sha256);
@@ -72,13 +73,13 @@ bool archive_copy(FILE *in, FILE *out, const struct sum *expected)
 	struct sink s = { out, allocated(sha256_new()), .max = CONTENT_MAX };
 	struct sum sum;
 
-	return finish(&s, emit_from(&s, in, expected->size), &sum) &&
+	return sink_finish(&s, sink_copy_from(&s, in, expected->size), &sum) &&
 	       ((getc(in) == EOF &&
 		 (sum.size == 0 || sums_equal(&sum, expected))) ||
 		FAIL("the data is not what was signed"));
 }
 
-static bool is_complete(FILE *file, const struct stat *before)
+static bool check_unchanged_after_read(FILE *file, const struct stat *before)
 {
 	struct stat st;
 
@@ -98,14 +99,14 @@ static bool pack_file(struct sink *s, const struct tree_node *node)
 	if (fd < 0)
 		return FAIL("%s: %m", node->path);
 	file = allocated(fdopen(fd, "r"));
-	ok = emit_from(s, file, (uint64_t)node->stat.st_size) &&
-	     is_complete(file, &node->stat);
+	ok = sink_copy_from(s, file, (uint64_t)node->stat.st_size) &&
+	     check_unchanged_after_read(file, &node->stat);
 	fclose(file);
 	return ok || FAIL("%s: %s", node->path, error_text());
 }
 
-/* Emits an entry. A fingerprint, which has no file, also covers the owner and
- * the whole mode, and accepts whatever `prepare` has created. */
+/* Writes one entry to the sink. A sink without a file computes a fingerprint,
+ * which also covers the owner and all mode bits, and accepts any file type. */
 static bool pack_node(void *sink, const struct tree_node *node)
 {
 	struct sink *s = sink;
@@ -134,12 +135,15 @@ static bool pack_node(void *sink, const struct tree_node *node)
 		     !entry_check_link(node->path, link)))
 			return false;
 	}
-	return emit(s, header, strlen(header) + 1) &&
-	       (type == 'f' ? pack_file(s, node) : emit(s, link, strlen(link)));
+	return sink_write(s, header, strlen(header) + 1) &&
+	       (type == 'f' ? pack_file(s, node)
+			    : sink_write(s, link, strlen(link)));
 }
 
-/* Emits a file, or a folder whose children have just been emitted. */
-static bool pack_sparse(void *sink, const struct tree_node *node)
+/* Writes an entry to a fingerprint, but skips folders without a written child
+ * and, with s->released, files that no release installed. Children are visited
+ * first. */
+static bool pack_unless_omitted(void *sink, const struct tree_node *node)
 {
 	struct sink *s = sink;
 
@@ -152,15 +156,15 @@ static bool pack_sparse(void *sink, const struct tree_node *node)
 	return pack_node(s, node);
 }
 
-static bool pack(const char *root, const char *keep, struct sink s,
-		 struct sum *sum)
+static bool pack_tree(const char *root, const char *keep, struct sink s,
+		      struct sum *sum)
 {
 	bool sparse = s.released || (*keep != '\0' && *keep != ' ');
-	struct tree_visitor v = { sparse ? pack_sparse : pack_node, &s,
+	struct tree_visitor v = { sparse ? pack_unless_omitted : pack_node, &s,
 				  sparse };
 
 	s.hash = allocated(sha256_new());
-	return finish(&s, tree_walk_except(root, keep, v), sum);
+	return sink_finish(&s, tree_walk_except(root, keep, v), sum);
 }
 
 bool archive_pack(const char *root, bool outside_links, FILE *out,
@@ -169,20 +173,21 @@ bool archive_pack(const char *root, bool outside_links, FILE *out,
 	struct sink s = { out, .max = CONTENT_MAX,
 			  .outside_links = outside_links };
 
-	return pack(root, "", s, sum) &&
+	return pack_tree(root, "", s, sum) &&
 	       (sum->size > 0 || FAIL("%s does not exist", root));
 }
 
 bool archive_fingerprint(const char *root, const char *keep, struct sum *sum)
 {
-	return pack(root, keep, (struct sink){ .max = UINT64_MAX }, sum);
+	return pack_tree(root, keep, (struct sink){ .max = UINT64_MAX }, sum);
 }
 
 bool archive_fingerprint_released(const char *root, const char *keep,
 				  struct sum *sum)
 {
-	return pack(root, keep,
-		    (struct sink){ .max = UINT64_MAX, .released = true }, sum);
+	return pack_tree(root, keep,
+			 (struct sink){ .max = UINT64_MAX, .released = true },
+			 sum);
 }
 
 bool archive_matches(const char *root, const char *keep,
@@ -190,8 +195,8 @@ bool archive_matches(const char *root, const char *keep,
 {
 	struct sum sum;
 
-	return pack(root, keep, (struct sink){ .max = fingerprint->size },
-		    &sum) &&
+	return pack_tree(root, keep, (struct sink){ .max = fingerprint->size },
+			 &sum) &&
 	       sums_equal(&sum, fingerprint);
 }
 
@@ -199,14 +204,15 @@ static bool hash_file(const struct tree_node *node, struct sum *sum)
 {
 	struct sink s = { NULL, allocated(sha256_new()), .max = UINT64_MAX };
 
-	return finish(&s,
-		      emit(&s, node->path, strlen(node->path) + 1) &&
-			      pack_file(&s, node),
-		      sum);
+	return sink_finish(&s,
+			   sink_write(&s, node->path, strlen(node->path) + 1) &&
+				   pack_file(&s, node),
+			   sum);
 }
 
-/* Returns whether the node is a database with commits that it does not show. */
-static bool has_log(const struct tree_node *node)
+/* Returns whether the file has an SQLite write-ahead log. The database may then
+ * have changed although its own bytes have not. */
+static bool has_sqlite_wal(const struct tree_node *node)
 {
 	char name[PATH_MAX];
 
@@ -214,8 +220,10 @@ static bool has_log(const struct tree_node *node)
 	return faccessat(node->folder, name, F_OK, 0) == 0;
 }
 
-/* Marks a file, or deletes a marked one. A failure only costs disk space. */
-static bool visit_mark(void *removes, const struct tree_node *node)
+/* Stores a file's hash in an extended attribute or, if *removes is true,
+ * deletes a file that still has that hash. Errors are ignored, because they
+ * only cost disk space. */
+static bool mark_or_remove_file(void *removes, const struct tree_node *node)
 {
 	int fd = S_ISREG(node->stat.st_mode)
 			 ? openat(node->folder, node->name, TREE_READ)
@@ -231,7 +239,7 @@ static bool visit_mark(void *removes, const struct tree_node *node)
 		if (hash_file(node, &sum))
 			fsetxattr(fd, MARK, sum.sha256, MARK_BYTES, 0);
 	} else if (fgetxattr(fd, MARK, mark, MARK_BYTES) == MARK_BYTES &&
-		   !has_log(node) && hash_file(node, &sum) &&
+		   !has_sqlite_wal(node) && hash_file(node, &sum) &&
 		   memcmp(mark, sum.sha256, MARK_BYTES) == 0) {
 		unlinkat(node->folder, node->name, 0);
 	}
@@ -241,14 +249,14 @@ static bool visit_mark(void *removes, const struct tree_node *node)
 
 void archive_mark(const char *root)
 {
-	tree_walk(root,
-		  (struct tree_visitor){ visit_mark, &(bool){ false }, true });
+	tree_walk(root, (struct tree_visitor){ mark_or_remove_file,
+					       &(bool){ false }, true });
 }
 
 void archive_remove_marked(const char *root)
 {
-	tree_walk(root,
-		  (struct tree_visitor){ visit_mark, &(bool){ true }, true });
+	tree_walk(root, (struct tree_visitor){ mark_or_remove_file,
+					       &(bool){ true }, true });
 }
 
 static bool unpack_file(FILE *in, const struct entry *e, const char *path)
@@ -258,7 +266,7 @@ static bool unpack_file(FILE *in, const struct entry *e, const char *path)
 
 	if (s.file == NULL)
 		return FAIL("%s: %m", path);
-	ok = emit_from(&s, in, e->size);
+	ok = sink_copy_from(&s, in, e->size);
 	if (fclose(s.file) != 0 || chmod(path, e->mode) != 0)
 		return FAIL("%s: %m", path);
 	return ok;
@@ -274,7 +282,9 @@ static bool unpack_entry(FILE *in, const struct entry *e, const char *root,
 		FORMAT(path, "%s", root);
 	if (e->type == 'f')
 		return unpack_file(in, e, path);
-	if (e->type == 'd') /* only root can fill a read-only folder */
+	/* Unless we are root, a folder must stay writable so that it can be
+	 * filled. */
+	if (e->type == 'd')
 		return (mkdir(path, 0700) == 0 &&
 			chmod(path, e->mode | (geteuid() == 0 ? 0 : 0700)) ==
 				0) ||

@@ -1,4 +1,10 @@
-/* Converts between files and content, in bounded memory. */
+/* Packs and unpacks a release's content, and fingerprints installed files, in
+ * bounded memory. pure/entry.h has the archive format.
+ *
+ * The operator's command packs a tree. The agent copies the archive while it
+ * checks the signed hash, and only then unpacks it into a private folder. A
+ * failure may leave a partial tree, which the caller removes. The functions
+ * take no locks, and are for the main thread only. */
 #ifndef DEPLOY_ARCHIVE_H
 #define DEPLOY_ARCHIVE_H
 
@@ -9,19 +15,23 @@
 
 /* Creates a file without a name in the folder. Returns NULL on failure. */
 FILE *archive_temporary(const char *folder);
-/* Writes a file or folder as content. */
+/* Packs the file or folder `root` into `out`, and stores the archive's hash and
+ * size in *sum. */
 bool archive_pack(const char *root, bool outside_links, FILE *out,
 		  struct sum *sum);
-/* Copies the rest of `in`, and checks that it is exactly this content. */
+/* Copies the rest of `in` to `out`. Fails unless the data has the expected size
+ * and hash. */
 bool archive_copy(FILE *in, FILE *out, const struct sum *expected);
-/* Creates `root` from content. No other user may have access to its parent. */
+/* Unpacks an archive to the new path `root`. No other user may have access to
+ * its parent folder. */
 bool archive_unpack(FILE *in, const char *root, bool outside_links);
-/* Hashes the names, bytes, modes and owners of a tree. With patterns in `keep`,
- * it omits their paths. It then also omits the folders that have no other
- * files, unless `keep` begins with a space. */
+/* Hashes the names, bytes, modes and owners of a tree, except for the paths
+ * that match `keep`. If there are patterns, folders without a hashed file are
+ * omitted too, unless `keep` begins with a space. */
 bool archive_fingerprint(const char *root, const char *keep, struct sum *sum);
-/* Does the same, but omits what programs have written into the folder: only the
- * files of a release have a time in whole seconds. */
+/* Like archive_fingerprint, but omits the files that programs have written. A
+ * release's own files are recognized by a modification time in whole
+ * seconds. */
 bool archive_fingerprint_released(const char *root, const char *keep,
 				  struct sum *sum);
 /* Returns whether the tree has this fingerprint. */
@@ -30,7 +40,8 @@ bool archive_matches(const char *root, const char *keep,
 /* Marks each file with a hash of its path and bytes, where the file system has
  * extended attributes. */
 void archive_mark(const char *root);
-/* Deletes the files that still match their marks, and empty folders. */
+/* Deletes the files that are unchanged since archive_mark, and empty
+ * folders. */
 void archive_remove_marked(const char *root);
 
 #endif

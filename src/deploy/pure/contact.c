@@ -15,18 +15,22 @@ static const struct {
 	{ "direct", "no other machine can connect to this one directly" },
 };
 
-/* Returns whether the answer has this value. It may have neither. */
-static bool says(const char *answer, enum kind kind, bool works)
+/* Returns whether the probe reports the value `works` for this kind of
+ * connection. A missing field matches neither true nor false. */
+static bool probe_reports(const char *answer, enum kind kind, bool works)
 {
 	return answer_is(answer, kinds[kind].name, works ? "true" : "false");
 }
 
-/* Returns the first kind that has stopped working, or KINDS. */
-static enum kind first_lost(const char *before, const char *after)
+/* Returns the first kind of connection that has stopped working, or KINDS if
+ * none has. */
+static enum kind first_lost_connection_kind(const char *before,
+					    const char *after)
 {
 	enum kind k = SEED;
 
-	while (k < KINDS && !(says(before, k, true) && says(after, k, false)))
+	while (k < KINDS && !(probe_reports(before, k, true) &&
+			      probe_reports(after, k, false)))
 		k++;
 	return k;
 }
@@ -35,29 +39,32 @@ bool contact_exists(const char *answer)
 {
 	enum kind k = SEED;
 
-	while (k < KINDS && (k == NAMES || !says(answer, k, true)))
+	while (k < KINDS && (k == NAMES || !probe_reports(answer, k, true)))
 		k++;
 	return k < KINDS;
 }
 
 bool contact_kept(const char *before, const char *after, bool may_relay)
 {
-	enum kind lost = first_lost(before, after);
+	enum kind lost = first_lost_connection_kind(before, after);
 
-	if (lost <
-	    (may_relay && !says(before, SEED_PORT, false) ? DIRECT : KINDS))
+	if (lost < (may_relay && !probe_reports(before, SEED_PORT, false)
+			    ? DIRECT
+			    : KINDS))
 		return FAIL("%s", kinds[lost].error);
 	return contact_exists(after) || FAIL("the agent reports no connection");
 }
 
 bool contact_is_down(const char *before, const char *after)
 {
-	return first_lost(before, after) <= NAMES || !contact_exists(after);
+	return first_lost_connection_kind(before, after) <= NAMES ||
+	       !contact_exists(after);
 }
 
 bool contact_needs_relay(const char *before, const char *after)
 {
-	return first_lost(before, after) == INBOUND &&
-	       says(before, DIRECT, true) && !says(before, SEED_PORT, false) &&
-	       !says(after, SEED_PORT, false);
+	return first_lost_connection_kind(before, after) == INBOUND &&
+	       probe_reports(before, DIRECT, true) &&
+	       !probe_reports(before, SEED_PORT, false) &&
+	       !probe_reports(after, SEED_PORT, false);
 }

@@ -1,23 +1,26 @@
-/* Compares two answers of `agent --probe`, which prints the daemon's `reach`.
- */
+/* Compares a machine's connectivity before and after a release. Each input is
+ * the JSON that `deploy agent --probe` prints: the daemon's answer to
+ * `reach`. */
 #ifndef DEPLOY_CONTACT_H
 #define DEPLOY_CONTACT_H
 
 #include "deploy/pure/text.h"
 
-#define CONTACT_SEED "{\"seed\":true}" /* all that a 0.6.0 daemon can prove */
+/* The probe's answer for a daemon of 0.6.0, which can show only that a seed is
+ * reachable. */
+#define CONTACT_SEED "{\"seed\":true}"
 
 /* Returns whether any kind of connection works. */
 bool contact_exists(const char *answer);
-/* Checks that no kind of connection has stopped working. With `may_relay`,
- * calls may come through a seed instead, unless a local seed's port is in
- * doubt. */
+/* Checks that every kind of connection that worked before still works. With
+ * `may_relay`, incoming connections may be relayed by a seed instead, unless a
+ * local seed's port was already unreachable. */
 bool contact_kept(const char *before, const char *after, bool may_relay);
-/* Returns whether the machine's own connections have stopped working, as when
- * its line or its name server is down. */
+/* Returns whether the machine's outgoing connections have stopped working, as
+ * when its uplink or its name server is down. */
 bool contact_is_down(const char *before, const char *after);
-/* Returns whether only the peer's port has closed, so that the relay can help.
- */
+/* Returns whether only the peer's listening port has become unreachable, so
+ * that relaying through a seed can help. */
 bool contact_needs_relay(const char *before, const char *after);
 
 #endif

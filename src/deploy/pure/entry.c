@@ -29,7 +29,8 @@ bool paths_overlap(const char *a, const char *b)
 
 /* Returns whether the path is a child of the previous entry, or a later sibling
  * of that entry or of one of its parents. */
-static bool follows(const struct entry *previous, const char *path)
+static bool is_in_depth_first_order(const struct entry *previous,
+				    const char *path)
 {
 	const char *before = previous->path;
 
@@ -63,15 +64,16 @@ bool entry_next(struct entry *e, const char *header)
 	    count_slashes(at) >= ENTRY_DEPTH_MAX ||
 	    (next.type == 'l' && next.size >= ENTRY_PATH_MAX))
 		return FAIL("too long or too deeply nested: %s", at);
-	if (e->type == 0 ? strcmp(at, ".") != 0 || next.type == 'l'
-			 : !path_is_plain(at) || !follows(e, at))
+	if (e->type == 0
+		    ? strcmp(at, ".") != 0 || next.type == 'l'
+		    : !path_is_plain(at) || !is_in_depth_first_order(e, at))
 		return FAIL("invalid or misplaced path '%s'", at);
 	*e = next;
 	return true;
 }
 
-/* ".." may only begin a link: after a name, which may itself be a link, it
- * could lead anywhere. */
+/* Permits ".." only at the start of a link's target. After a name, which may
+ * itself be a link, ".." could lead anywhere. */
 bool entry_check_link(const char *path, const char *link)
 {
 	size_t parents = count_slashes(path), n;

@@ -8,7 +8,8 @@
 
 struct key_entry *key_list_add(struct key_list *l, const struct key_entry *e)
 {
-	if ((l->count & (l->count + 1)) == 0) /* doubles its room */
+	/* The capacities are 1, 3, 7, 15 and so on; grow when full. */
+	if ((l->count & (l->count + 1)) == 0)
 		l->at = allocated(
 			realloc(l->at, (2 * l->count + 1) * sizeof *l->at));
 	l->at[l->count] = *e;

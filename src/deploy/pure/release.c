@@ -4,14 +4,17 @@
 #include "base/utf8.h"
 
 #define HEADER "seedpeer-release 1\nname = "
-#define KEY_OFFSET 14 /* after "SSHSIG", a version and the key's length */
+/* In a decoded signature, the public key follows "SSHSIG", a version and the
+ * key's length. */
+#define KEY_OFFSET 14
 
 bool sums_equal(const struct sum *a, const struct sum *b)
 {
 	return a->size == b->size && strcmp(a->sha256, b->sha256) == 0;
 }
 
-static void hash(const char *from, const char *to, char out[DIGEST_HEX + 1])
+static void sha256_hex_of_range(const char *from, const char *to,
+				char out[DIGEST_HEX + 1])
 {
 	struct sha256 *state = allocated(sha256_new());
 
@@ -19,7 +22,7 @@ static void hash(const char *from, const char *to, char out[DIGEST_HEX + 1])
 	sha256_finish(state, out);
 }
 
-static bool parse_content(const char **at, struct sum *content)
+static bool parse_content_sum(const char **at, struct sum *content)
 {
 	*content = (struct sum){ 0 };
 	if (strspn(*at, "0123456789abcdef") != DIGEST_HEX)
@@ -31,8 +34,9 @@ static bool parse_content(const char **at, struct sum *content)
 	       content->size > 0;
 }
 
-/* Reads the target as its author typed it. A signer may be limited to that
- * file's hash, so the lines for older agents must follow from it. */
+/* Recovers, hashes and parses the target file as its author typed it. A signer
+ * may be limited to that hash, so the compatibility lines for older agents must
+ * be exactly those that target_encode generates. */
 static bool parse_target(struct release *r, const char *encoded, size_t n)
 {
 	char file[TARGET_MAX + 1];
@@ -46,7 +50,7 @@ static bool parse_target(struct release *r, const char *encoded, size_t n)
 		return false;
 	FORMAT(file, "%.*s", (int)n, encoded);
 	length = target_decode(file);
-	hash(file, file + length, r->target_sha256);
+	sha256_hex_of_range(file, file + length, r->target_sha256);
 	ok = length == n ||
 	     (target_encode(&r->target, file, length, &again) &&
 	      again.len == n && memcmp(again.data, encoded, n) == 0);
@@ -65,12 +69,12 @@ bool release_parse(struct release *r)
 	    !text_skip(&at, "\ncontent = "))
 		return FAIL("not a release of format 1");
 	content = at;
-	if (!parse_content(&at, &r->content) || !text_skip(&at, "\n\n"))
+	if (!parse_content_sum(&at, &r->content) || !text_skip(&at, "\n\n"))
 		return FAIL("the content is malformed or larger than 8 GiB");
 	end = strstr(at, SIGNATURE_BEGIN);
 	end = end != NULL ? end : at + strlen(at);
 	r->signed_bytes = (size_t)(end - r->text);
-	hash(content, end, version);
+	sha256_hex_of_range(content, end, version);
 	FORMAT(r->version, "%.*s", VERSION_DIGITS, version);
 	return parse_target(r, at, (size_t)(end - at));
 }
@@ -139,8 +143,9 @@ void signature_signer(const char *signature, const char *signers,
 		text_escape(signer, SIGNER_MAX, comment, n);
 }
 
-/* The parts of a signer. ssh-keygen accepts more, such as an e-mail address,
- * but that would never match a release. */
+/* Regular expressions for a line of the signers file. ssh-keygen accepts more
+ * principals, such as e-mail addresses, but they would never match a
+ * release. */
 #define LIST(item) item "(," item ")*[ \t]+"
 #define SCOPE "!?([a-z0-9?-]+/[0-9a-f]{64}|[a-z0-9?/-]*[*][a-z0-9?/*-]*)"
 #define OPTION                                                    \

@@ -10,13 +10,16 @@
 #define RELEASE_MAX 16384
 #define VERSION_DIGITS 12
 #define SIGNERS "signers" /* the file of trusted keys, and its target */
-#define LAST_WAVE "*"     /* among the machines of a trial: no others follow */
+/* In a trial's list of machines, this word says that no further wave
+ * follows. */
+#define LAST_WAVE "*"
 #define SIGNER_MAX 128
 #define SIGNATURE_NAMESPACE "seedpeer-deploy"
 #define SIGNATURE_BEGIN "-----BEGIN SSH SIGNATURE-----\n"
 #define SIGNATURE_END "-----END SSH SIGNATURE-----\n"
 
-/* Identifies content. A size of 0 means that there is none. */
+/* The hash and size of an archive or a tree of files. A size of 0 means that
+ * there is no content. */
 struct sum {
 	char sha256[DIGEST_HEX + 1];
 	uint64_t size;
@@ -24,7 +27,7 @@ struct sum {
 
 struct release {
 	char text[RELEASE_MAX + 1];
-	size_t signed_bytes; /* the signature follows them */
+	size_t signed_bytes; /* length of the text before the signature */
 	char name[TARGET_NAME_MAX + 1];
 	uint64_t serial; /* microseconds since 1970; above 0 */
 	struct sum content;
@@ -39,21 +42,24 @@ bool sums_equal(const struct sum *a, const struct sum *b);
 bool release_parse(struct release *r);
 /* Creates the unsigned release for r->name, r->serial and r->content. */
 bool release_compose(struct release *r, const char *target);
-/* Parses the value of a release, whose key ends in `id`: NAME.SERIAL. *trial
- * becomes the line that lists its machines, or NULL if it is stable. */
+/* Parses a release as it is published in the network. `id` is the end of the
+ * value's key, and must be NAME.SERIAL. Sets *trial to the list of the trial's
+ * machines, or to NULL for a stable release. */
 bool release_parse_offer(struct release *r, const char *id, const char *value,
 			 const char **trial);
 /* Extracts the public key, in base64, from a signature of up to RELEASE_MAX
  * bytes (PROTOCOL.sshsig). */
 bool signature_key(const char *signature, char key[RELEASE_MAX]);
-/* Copies the comment of the signing key from a list of signers, if it has one.
- */
+/* Looks up the signing key in the text of a signers file, and copies its
+ * comment to `signer`. Without a comment, `signer` is unchanged. */
 void signature_signer(const char *signature, const char *signers,
 		      char signer[SIGNER_MAX]);
-/* Returns where the key begins in a line of signers, or -1 if it is invalid. */
+/* Returns the offset of the public key in a line of the signers file, or -1 if
+ * the line is invalid. */
 int release_find_key(const char *line);
-/* Returns whether the line has a wildcard and `cert-authority`. That works, but
- * only for certificates that name the exact NAME/SHA256. */
+/* Returns whether a line of the signers file combines a wildcard with
+ * `cert-authority`. Such a line accepts only certificates that name the exact
+ * NAME/SHA256. */
 bool release_has_wildcard_authority(const char *line);
 
 #endif

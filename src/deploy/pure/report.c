@@ -8,8 +8,9 @@
 #define FORGETS "forgets "
 #define NAMESPACES "namespaces=\""
 
-/* Hashes a public key, which ends at a blank. */
-static void fingerprint(const char *key, char out[HASH_HEX + 1])
+/* Writes the short hash of a base64 public key, which ends at white space or
+ * NUL. */
+static void fingerprint_public_key(const char *key, char out[HASH_HEX + 1])
 {
 	struct hash hash = hash_of(key, strcspn(key, " \t\r"));
 
@@ -19,7 +20,7 @@ static void fingerprint(const char *key, char out[HASH_HEX + 1])
 
 /* Returns the public key in a line of signers if it may sign a notice. It only
  * predicts the answer of ssh-keygen, and ignores dates and other patterns. */
-static const char *key_for_notices(char *line)
+static const char *find_notice_signing_key(char *line)
 {
 	const char *names = strsep(&line, " \t"), *spaces;
 	char *key = line != NULL ? strstr(line, "AAAA") : NULL;
@@ -50,11 +51,12 @@ void report_set_signers(struct machine_report *r, const char *list)
 	FORMAT(r->signers, "-");
 	for (size_t n = 0; rest != NULL && n < REPORT_SIGNERS_MAX;) {
 		char *line = strsep(&rest, "\n");
-		const char *key = key_for_notices(line + strspn(line, " \t"));
+		const char *key =
+			find_notice_signing_key(line + strspn(line, " \t"));
 
 		if (key == NULL)
 			continue;
-		fingerprint(key, print);
+		fingerprint_public_key(key, print);
 		end = stpcpy(stpcpy(end, n++ > 0 ? "," : ""), print);
 	}
 	free(copy);
@@ -80,13 +82,14 @@ bool report_trusts(const struct machine_report *r, const char *signature)
 
 	if (!signature_key(signature, key))
 		return false;
-	fingerprint(key, print);
+	fingerprint_public_key(key, print);
 	return text_lists(r->signers, ',', print, FINGERPRINT_TEXT);
 }
 
-/* No other keyed hash of the network key has an input as long as a report. */
-static struct hash prove(const char *text, size_t n,
-			 const struct member_key *key)
+/* Returns the report's MAC under the network key. It needs no domain separator,
+ * because no other hash with that key has so long an input. */
+static struct hash compute_report_mac(const char *text, size_t n,
+				      const struct member_key *key)
 {
 	struct hash proof;
 
@@ -105,7 +108,7 @@ void report_format(const struct machine_report *r, const struct member_key *key,
 	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s %s%s",
 		    r->name, r->key, r->run, r->key_count, r->signers, serial,
 		    r->forgets ? FORGETS : "");
-	proof = prove(out, strlen(out), key);
+	proof = compute_report_mac(out, strlen(out), key);
 	hash_format(&proof, out + strlen(out));
 }
 
@@ -143,8 +146,9 @@ bool report_parse(const char *text, const struct member_key *key,
 	if (strchr(++at, ' ') != NULL &&
 	    !text_number(&at, UINT64_MAX, &out->serial))
 		out->serial = 0;
-	at = strrchr(text, ' ') + 1; /* later versions may add words */
-	proof = prove(text, (size_t)(at - text), key);
+	/* The MAC is the last word; later versions may add words before it. */
+	at = strrchr(text, ' ') + 1;
+	proof = compute_report_mac(text, (size_t)(at - text), key);
 	out->proven = hash_parse(at, strlen(at), &given) &&
 		      crypto_equal(&given, &proof);
 	return true;

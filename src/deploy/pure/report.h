@@ -13,33 +13,41 @@
 struct machine_report {
 	char name[ABOUT_NAME_MAX + 1];
 	char key[PUBLIC_KEY_TEXT + 1];
-	char run[DECIMAL_MAX + 1]; /* of its daemon */
-	uint64_t key_count;        /* in its key file */
-	/* Their fingerprints, separated by commas; "-" for none. */
+	char run[DECIMAL_MAX + 1]; /* the run ID of the machine's daemon */
+	uint64_t key_count; /* the number of network keys in the key file */
+	/* The fingerprints of the keys that may sign a notice, separated by
+	 * commas; "-" for none. */
 	char signers[REPORT_SIGNERS_TEXT];
-	uint64_t serial; /* of its notice; 0 if it has none, or is of 0.7.0 */
-	bool forgets;    /* its next boot will lose a signer */
-	bool proven;     /* set by report_parse */
+	/* The serial of the machine's notice; 0 if it has none, or its agent is
+	 * of 0.7.0. */
+	uint64_t serial;
+	bool forgets; /* the machine will lose a signer at its next boot */
+	bool proven;  /* report_parse has verified it with the network key */
 };
 
-/* Sets r->signers to those of a list that may sign a notice. */
+/* Sets r->signers to the keys that may sign a notice, given the text of a
+ * signers file. */
 void report_set_signers(struct machine_report *r, const char *list);
-/* Keeps only the signers that the next boot will bring back too. */
+/* Removes the signers that are not in `lasting`, the fingerprints that survive
+ * a reboot. Sets r->forgets if any is removed. */
 void report_limit_signers(struct machine_report *r, const char *lasting);
 /* Returns whether the machine trusts the key that has made this signature. */
 bool report_trusts(const struct machine_report *r, const char *signature);
 void report_format(const struct machine_report *r, const struct member_key *key,
 		   char out[REPORT_MAX + 1]);
-/* Formats what an agent publishes instead, if it cannot use its key files. */
+/* Formats the error report that an agent publishes if it cannot use its key
+ * files. */
 void report_format_fault(const char *run, const char *error,
 			 char out[REPORT_MAX + 1]);
-/* Returns that error if the text is of this run of the daemon, or else NULL. */
+/* Returns the message of an error report, or NULL if `text` is no error report
+ * from this run of the daemon. */
 const char *report_fault(const char *text, const char *run);
-/* Parses a report, which may be NULL, and checks its proof with the key. */
+/* Parses a report, and sets out->proven if it was made with this network key.
+ * Fails if `text` is NULL or malformed. */
 bool report_parse(const char *text, const struct member_key *key,
 		  struct machine_report *out);
-/* Returns whether a seed or peer with this `status` has exactly these keys, and
- * no link with another. */
+/* Returns whether a daemon's `status` answer shows exactly these network keys,
+ * and no connection that uses any other key. */
 bool report_status_has(const char *status, const struct keyring *keys);
 
 #endif

@@ -24,7 +24,7 @@ static const char launcher[] =
 	"rm -r $d; done; "
 	"echo cannot store the script in /dev/shm, /run or /tmp; exit 126\n";
 
-static void tidy(struct buf *script)
+static void strip_bom_and_cr(struct buf *script)
 {
 	const char *text = buf_said(script);
 
@@ -35,7 +35,7 @@ static void tidy(struct buf *script)
 }
 
 /* Appends n bytes as a shell word, without the blanks around them. */
-static void add_word(struct buf *out, const char *text, size_t n)
+static void append_shell_word(struct buf *out, const char *text, size_t n)
 {
 	char *copy = allocated(strndup(text, n));
 
@@ -48,7 +48,7 @@ static void add_word(struct buf *out, const char *text, size_t n)
 
 /* Replaces the script by shell code that runs it. As in the kernel, all of the
  * first line that follows the interpreter is one argument. */
-static bool wrap(struct buf *script)
+static bool wrap_in_launcher(struct buf *script)
 {
 	struct buf code = { 0 };
 	const char *text = buf_said(script);
@@ -58,8 +58,8 @@ static bool wrap(struct buf *script)
 	buf_str(&code, "s=");
 	buf_shell_word(&code, text);
 	buf_str(&code, "; set --");
-	add_word(&code, program, n);
-	add_word(&code, program + n, strcspn(program + n, "\n"));
+	append_shell_word(&code, program, n);
+	append_shell_word(&code, program + n, strcspn(program + n, "\n"));
 	buf_fmt(&code, "; %s", launcher);
 	allocated((char *)buf_text(&code));
 	added = code.len - script->len;
@@ -83,12 +83,14 @@ bool script_prepare(struct buf *script)
 	if (strlen(text) != script->len)
 		return FAIL("the script contains a NUL");
 	buf_char(script, '\n');
-	tidy(script);
+	strip_bom_and_cr(script);
 	text = buf_said(script);
 	if (text[strspn(text, " \t\n")] == '\0')
 		return FAIL("the command is empty");
 	if (strncmp(text, "#!", 2) != 0 || text_match(PLAIN_SH, text) > 0)
 		return true;
-	script->len--; /* the added newline would be data for some scripts */
-	return wrap(script);
+	/* Remove the newline added above, which some scripts would read as
+	 * data. */
+	script->len--;
+	return wrap_in_launcher(script);
 }

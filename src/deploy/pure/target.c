@@ -8,8 +8,9 @@
 #include <ctype.h>
 
 #define AS_TYPED "#seedpeer-typed:"
-/* Agents of 0.6.0 ignore a release with a key that they lack. Such keys are
- * therefore hidden from them, and they get steps that fail with the reason. */
+/* Agents of 0.6.0 silently ignore a release with an unknown setting. Such
+ * settings are therefore hidden in comments, and those agents get steps that
+ * fail with this message. */
 #define TOO_OLD " = echo this target needs an agent of 0.7.0 or later; exit 1\n"
 #define GUARD "prepare" TOO_OLD "check" TOO_OLD
 #define KEEP_QUOTES                                                           \
@@ -41,7 +42,8 @@ const char *step_name(enum target_step step)
 }
 
 #define NEW "\"?[$][{]?NEW"
-#define SHELL "(ba|da)?sh( +-[^cn ]+)* +" /* -c and -n run no file */
+/* Matches a shell that runs a script file, which excludes -c and -n. */
+#define SHELL "(ba|da)?sh( +-[^cn ]+)* +"
 #define RUNS_PATH "(^|[;&(] *|[|][| ] *|(^|[ ;&|(/])" SHELL ")" NEW
 #define RUNS_INSIDE "cd +" NEW ".*(;|&&) *([.]/|([a-z/]*/)?" SHELL "[^- ])"
 #define RUNS_CONTENT RUNS_PATH "|" RUNS_INSIDE
@@ -100,14 +102,15 @@ static bool set_tags(struct target *t, char *value)
 	return FORMAT(t->tags, "%s", value);
 }
 
-static bool set_switch(bool *on, const char *value)
+static bool parse_yes_no(bool *on, const char *value)
 {
 	return config_parse_switch(value, on) == ERR_OK ||
 	       FAIL("must be yes or no");
 }
 
-/* Returns why a character of `keep` would be misread, or NULL. */
-static const char *character_fault(const char *p, bool first)
+/* Returns an error message if the character at `p` in a `keep` setting would be
+ * misread, or else NULL. */
+static const char *keep_character_error(const char *p, bool first)
 {
 	size_t n = strlen(p), bytes;
 	char quote = typed_quote(p, n, &bytes);
@@ -129,12 +132,13 @@ static const char *character_fault(const char *p, bool first)
 		       "[[] for a bracket";
 	if (quote == '\'' && !first && strchr(" \t/", p[-1]) == NULL &&
 	    strchr(" \t/", p[bytes]) == NULL)
-		return NULL; /* an apostrophe */
+		return NULL; /* an apostrophe inside a name is no quote */
 	return quote != '\0' ? KEEP_QUOTES : NULL;
 }
 
-/* Returns why `keep` would not mean what was typed, or NULL. All agents split
- * it at spaces and pass the words to fnmatch, so it cannot get more syntax. */
+/* Returns an error message if the `keep` setting would not mean what its author
+ * intended, or else NULL. Its syntax cannot be extended, because released
+ * agents split it at spaces and pass the words to fnmatch. */
 static const char *keep_fault(struct target *t, const char *typed,
 			      const char *value)
 {
@@ -152,15 +156,15 @@ static const char *keep_fault(struct target *t, const char *typed,
 		if (p[n] != ']' || n == 0)
 			n = *p == '\\' && ispunct((uint8_t)p[1]);
 		else if (p == value && p[n + 1] == '\0' && n > 2)
-			continue; /* brackets around all of it may be a list */
-		fault = n == 0 ? character_fault(p, p == value) : NULL;
+			continue; /* reject "[a,b]", probably meant as a list */
+		fault = n == 0 ? keep_character_error(p, p == value) : NULL;
 		p += n;
 	}
 	return fault;
 }
 
 /* Stores the patterns, and refuses those that could never match. */
-static bool set_keep(struct target *t, char *value)
+static bool set_keep_patterns(struct target *t, char *value)
 {
 	char *end = t->keep;
 
@@ -177,7 +181,7 @@ static bool set_keep(struct target *t, char *value)
 	return true;
 }
 
-static bool set_value(struct target *t, unsigned key, char *value)
+static bool apply_setting(struct target *t, unsigned key, char *value)
 {
 	size_t n = strlen(value);
 
@@ -201,14 +205,14 @@ static bool set_value(struct target *t, unsigned key, char *value)
 	case TIMEOUT:
 		return duration_parse(value, &t->timeout_ms);
 	case ADOPT:
-		return set_switch(&t->adopt, value);
+		return parse_yes_no(&t->adopt, value);
 	case KEEP:
-		return set_keep(t, value);
+		return set_keep_patterns(t, value);
 	case OUTSIDE_LINKS:
-		return set_switch(&t->outside_links, value);
+		return parse_yes_no(&t->outside_links, value);
 	case STAY_CONNECTED:
 		t->stay_direct = true;
-		return set_switch(&t->stay_connected, value);
+		return parse_yes_no(&t->stay_connected, value);
 	default:
 		if (strstr(value, "\xc2\xa0") != NULL)
 			return FAIL("has a no-break space; retype its blanks");
@@ -217,14 +221,15 @@ static bool set_value(struct target *t, unsigned key, char *value)
 }
 
 /* Copies a part of a line without the blanks around it. */
-static bool trim(char out[TARGET_LINE_MAX], const char *text, size_t n)
+static bool copy_trimmed(char out[TARGET_LINE_MAX], const char *text, size_t n)
 {
 	typed_trim(&text, &n);
 	return text_format(out, TARGET_LINE_MAX, "%.*s", (int)n, text) ||
 	       FAIL("is longer than %d bytes", TARGET_LINE_MAX - 1);
 }
 
-/* Parses a line. If 0.6.0 would refuse it, `strict` gets an equivalent. */
+/* Parses a line of a target file. If an agent of 0.6.0 would refuse the line, a
+ * replacement is written to `strict`. */
 static bool parse_line(struct target *t, const char *line, unsigned number,
 		       bool seen[KEYS], struct buf *strict)
 {
@@ -239,8 +244,8 @@ static bool parse_line(struct target *t, const char *line, unsigned number,
 		return true;
 	if (line[n] != '=')
 		return FAIL("expected KEY = VALUE");
-	trim(name, line, n);
-	trim(value, line + n + 1, strlen(line + n + 1));
+	copy_trimmed(name, line, n);
+	copy_trimmed(value, line + n + 1, strlen(line + n + 1));
 	while (key < KEYS && ascii_casecmp(name, keys[key]) != 0)
 		key++;
 	t->extended |= key > ADOPT;
@@ -255,15 +260,16 @@ static bool parse_line(struct target *t, const char *line, unsigned number,
 	if (seen[key])
 		return FAIL("repeated key '%s'", name);
 	seen[key] = true;
-	if (key >=
-	    STEPS) { /* in a command, the shell reads quotes and comments */
+	/* Commands keep their quotes and comments, which the shell
+	 * interprets. */
+	if (key >= STEPS) {
 		typed_value(value, &plain);
 		if (key == KEEP)
 			t->keep_fault = keep_fault(t, value, buf_said(&plain));
 		FORMAT(value, "%s", buf_text(&plain) != NULL ? plain.data : "");
 		buf_free(&plain);
 	}
-	if (!set_value(t, key, value))
+	if (!apply_setting(t, key, value))
 		return FAIL("%s: %s", name, error_text());
 	if (key == ADOPT && strcmp(value, t->adopt ? "yes" : "no") != 0)
 		buf_fmt(strict, "adopt = %s", t->adopt ? "yes" : "no");
@@ -279,7 +285,7 @@ static bool encode_line(struct target *t, const char **at, unsigned number,
 	size_t n = strcspn(*at, "\r\n");
 	char line[TARGET_LINE_MAX];
 	struct buf strict = { 0 };
-	bool ok = trim(line, *at, n) &&
+	bool ok = copy_trimmed(line, *at, n) &&
 		  parse_line(t, line, number, seen, &strict);
 
 	if (strict.len > 0)
@@ -297,8 +303,8 @@ static bool encode_line(struct target *t, const char **at, unsigned number,
 	return ok;
 }
 
-static bool encode(struct target *t, const char *text, size_t n, bool extended,
-		   struct buf *out)
+static bool encode_all_lines(struct target *t, const char *text, size_t n,
+			     bool extended, struct buf *out)
 {
 	char copy[TARGET_MAX + 1];
 	bool seen[KEYS] = { false };
@@ -324,13 +330,13 @@ static bool encode(struct target *t, const char *text, size_t n, bool extended,
 bool target_encode(struct target *t, const char *text, size_t n,
 		   struct buf *out)
 {
-	if (!encode(t, text, n, false, out))
+	if (!encode_all_lines(t, text, n, false, out))
 		return false;
 	if (!t->extended)
 		return true;
 	buf_reset(out);
 	buf_str(out, GUARD);
-	return encode(t, text, n, true, out);
+	return encode_all_lines(t, text, n, true, out);
 }
 
 bool target_parse(struct target *t, const char *text, size_t n)

@@ -18,34 +18,43 @@ struct target {
 	char tags[ABOUT_TAGS_MAX + 1];
 	char owner[128];
 	char steps[STEPS][TARGET_LINE_MAX];
-	char keep[TARGET_LINE_MAX]; /* relative patterns, one space apart */
-	int mode;                   /* -1 if it is not given */
+	/* Patterns of the relative paths that a release leaves in place,
+	 * separated by single spaces. */
+	char keep[TARGET_LINE_MAX];
+	int mode; /* permission bits; -1 if the target file sets none */
 	int64_t timeout_ms;
 	bool adopt, outside_links, stay_connected;
-	bool stay_direct;  /* stay_connected is given, so the relay will not do
-			    */
-	bool extended;     /* it has a key that 0.6.0 lacks */
-	bool keep_quoted;  /* several patterns are in one pair of quotes */
+	/* The file sets stay_connected explicitly, so a relayed connection does
+	 * not count as a replacement for a direct one. */
+	bool stay_direct;
+	bool extended;    /* the file has a setting that agents of 0.6.0 lack */
+	bool keep_quoted; /* `keep` has several words in one pair of quotes */
 	char unknown[128]; /* the error for the first unknown key */
-	const char *keep_fault; /* why it must not be signed, or NULL */
+	/* Why the `keep` setting would be misread, so that the target must not
+	 * be signed; or NULL. */
+	const char *keep_fault;
 };
 
 bool target_parse(struct target *t, const char *text, size_t n);
-/* Parses a target, and writes the form that a release carries. There, a line
- * that agents of 0.6.0 refuse becomes a comment, followed by one they accept.
- * An unknown key only sets t->unknown, so that an agent can report it. */
+/* Parses a target file, and writes the encoded form that goes into a release.
+ * In that form, a line that agents of 0.6.0 would refuse becomes a comment,
+ * followed by a line that they accept. An unknown key only sets t->unknown, so
+ * that an agent can report it. */
 bool target_encode(struct target *t, const char *text, size_t n,
 		   struct buf *out);
-/* Restores the file from that form in place, and returns its length. */
+/* Undoes target_encode in place, and returns the length of the original
+ * file. */
 size_t target_decode(char *text);
 /* Reads the name of a target, and advances *text. */
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1]);
-/* Returns which of the setuid (04000) and setgid (02000) bits `prepare` means
- * to set. An archive must not bring them unasked, because its signer may have
- * no right to root. Content that `prepare` runs has that right anyway. */
+/* Returns the setuid (04000) and setgid (02000) bits that files may keep: those
+ * that the prepare command sets explicitly. An archive must not smuggle them
+ * in, because its signer may have no right to root. If the command runs the
+ * content, that has root anyway, so both bits are permitted. */
 unsigned target_set_ids(const struct target *t);
-/* Returns whether a file of this mode has such a bit that the target does not
- * ask for. `whole`: it is all of the content, so the key `mode` applies. */
+/* Returns whether a file of this mode has a setuid or setgid bit that the
+ * target does not permit. `whole` means that the file is the entire content, so
+ * the target's `mode` setting applies. */
 bool target_drops_set_ids(const struct target *t, unsigned mode, bool whole);
 const char *step_name(enum target_step step);
 /* Returns whether a machine with these tags has all that are wanted. */

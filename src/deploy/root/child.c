@@ -8,7 +8,9 @@
 #include <unistd.h>
 
 #define USER "seedpeer-deploy"
-#define INHERITED_FDS 1024 /* musl has no closefrom */
+/* File descriptors below this number are closed one by one, because musl has no
+ * closefrom. */
+#define INHERITED_FDS 1024
 
 const char *child_default_user(const char *config)
 {

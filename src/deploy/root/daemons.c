@@ -10,8 +10,9 @@
 #define ANSWER_MS 3000
 #define RESTART_MS 120000
 
-/* Restarts the services of a kind, whose names begin as this program's does. */
-static void restart(const char *kind)
+/* Restarts the systemd units PREFIXseed@* or PREFIXpeer@*, where this program
+ * is named PREFIXdeploy. */
+static void restart_services(const char *kind)
 {
 	const char *program = program_invocation_short_name;
 	const char *stem_end = strstr(program, "deploy");
@@ -25,10 +26,12 @@ static void restart(const char *kind)
 		SAY("cannot restart %s: %s", units, error_text());
 }
 
-/* Counts the daemon at a socket. Returns whether it has other keys. A peer's
- * whole status would count the absent machines, and might dial every member. */
-static bool check(const struct keystore *k, const char *kind, char *path,
-		  enum remedy remedy, struct daemons *count)
+/* Adds the daemon at socket `path` to *count, and returns whether it answers
+ * with outdated keys. A peer is asked only for `key-status`, because its full
+ * `status` might connect to every member. */
+static bool check_daemon_keys(const struct keystore *k, const char *kind,
+			      char *path, enum remedy remedy,
+			      struct daemons *count)
 {
 	const char *command =
 		strcmp(kind, "peer") == 0 ? "key-status" : "status";
@@ -40,8 +43,8 @@ static bool check(const struct keystore *k, const char *kind, char *path,
 		       report_status_has(buf_said(&answer), &k->keys);
 
 	count->current += current;
-	count->other +=
-		!current && e != ERR_REFUSED; /* a killed one's socket */
+	/* A refused connection means a stale socket of a killed daemon. */
+	count->other += !current && e != ERR_REFUSED;
 	if (e == ERR_OK && !current && remedy != REMEDY_NONE)
 		(void)!control_call_within(path, "reload", ANSWER_MS, &status,
 					   &answer);
@@ -49,10 +52,10 @@ static bool check(const struct keystore *k, const char *kind, char *path,
 	return e == ERR_OK && !current;
 }
 
-/* Returns the next socket of a kind, which the caller frees. Closes the folder
- * and returns NULL at its end. */
-static char *next_socket(DIR *sockets, const struct keystore *k,
-			 const char *kind)
+/* Returns the path of the next control socket of this kind of daemon, which the
+ * caller frees. At the end, it closes `sockets` and returns NULL. */
+static char *next_control_socket(DIR *sockets, const struct keystore *k,
+				 const char *kind)
 {
 	for (struct dirent *e; sockets != NULL && (e = readdir(sockets));) {
 		char *name = unix_socket_name(kind, e->d_name);
@@ -73,10 +76,11 @@ struct daemons daemons_check(const struct keystore *k, const char *kind,
 	struct daemons count = { 0 };
 	bool outdated = false;
 
-	for (char *path; (path = next_socket(sockets, k, kind)); free(path))
-		outdated |= check(k, kind, path, remedy, &count);
+	for (char *path; (path = next_control_socket(sockets, k, kind));
+	     free(path))
+		outdated |= check_daemon_keys(k, kind, path, remedy, &count);
 	if (outdated && remedy == REMEDY_RESTART && run_has_services(k->path))
-		restart(kind);
+		restart_services(kind);
 	return count;
 }
 
@@ -87,7 +91,8 @@ void daemons_tell(const struct keystore *k, const char *kind,
 	struct buf answer = { 0 };
 	int status;
 
-	for (char *path; (path = next_socket(sockets, k, kind)); free(path))
+	for (char *path; (path = next_control_socket(sockets, k, kind));
+	     free(path))
 		(void)!control_call_within(path, command, ANSWER_MS, &status,
 					   &answer);
 	buf_free(&answer);

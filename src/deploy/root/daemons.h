@@ -1,4 +1,5 @@
-/* The seeds and peers of this machine, through their control sockets. */
+/* Checks and reloads the network keys of this machine's seeds and peers,
+ * through their control sockets. */
 #ifndef DEPLOY_DAEMONS_H
 #define DEPLOY_DAEMONS_H
 
@@ -7,16 +8,17 @@
 enum remedy { REMEDY_NONE, REMEDY_RELOAD, REMEDY_RESTART };
 
 struct daemons {
-	size_t current; /* with exactly the keys of the key file */
-	size_t other;   /* with other keys, of an old release, or silent */
+	size_t current; /* daemons with exactly the keys of the key file */
+	/* Daemons that have other keys, are too old or are silent. */
+	size_t other;
 };
 
-/* Counts the running daemons of a kind, "seed" or "peer", and applies the
- * remedy to those with other keys. Only services of systemd can be restarted.
- */
+/* Counts the running daemons of a kind, "seed" or "peer". Those whose keys
+ * differ from the key file are reloaded or restarted, as `remedy` says. Only
+ * systemd services can be restarted. */
 struct daemons daemons_check(const struct keystore *k, const char *kind,
 			     enum remedy remedy);
-/* Sends a command to each of them, and ignores the answers. */
+/* Sends a command to each local daemon of a kind, and ignores the answers. */
 void daemons_tell(const struct keystore *k, const char *kind,
 		  const char *command);
 

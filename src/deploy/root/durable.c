@@ -18,8 +18,9 @@ bool durable_write(const char *path, const struct buf *text,
 	       FAIL("cannot %s %s: %m", file.step, path);
 }
 
-/* Follows links. The file may belong to the daemon, but its folder must not. */
-static bool resolve(const char *path, char real[PATH_MAX])
+/* Resolves symbolic links, and checks that no other user can change the
+ * folders. The file itself may belong to the daemon's user. */
+static bool resolve_in_trusted_folder(const char *path, char real[PATH_MAX])
 {
 	return trust_path(trust_beside(path, ".").text, false) &&
 	       (realpath(path, real) != NULL || FAIL("%s: %m", path)) &&
@@ -31,7 +32,7 @@ bool durable_replace(const char *path, const struct buf *text)
 	char real[PATH_MAX];
 	struct stat st;
 
-	return resolve(path, real) &&
+	return resolve_in_trusted_folder(path, real) &&
 	       (stat(real, &st) == 0 || FAIL("%s: %m", real)) &&
 	       durable_write(real, text,
 			     (struct rights){ st.st_uid, st.st_gid,
@@ -44,7 +45,7 @@ bool durable_sync(const char *path)
 {
 	char real[PATH_MAX];
 
-	return resolve(path, real) &&
+	return resolve_in_trusted_folder(path, real) &&
 	       place_sync_path(trust_beside(real, "").text);
 }
 
@@ -65,10 +66,11 @@ bool durable_can_replace(const char *path)
 	char real[PATH_MAX];
 	struct path folder;
 
-	if (!resolve(path, real))
+	if (!resolve_in_trusted_folder(path, real))
 		return false;
 	folder = trust_beside(real, ".");
-	/* The mode 0400 is no obstacle, but the attribute "immutable" is. */
+	/* A read-only mode (EACCES) does not prevent replacing the file, but
+	 * the "immutable" attribute does. */
 	if (access(folder.text, W_OK) != 0 ||
 	    (access(real, W_OK) != 0 && errno != EACCES))
 		return FAIL("cannot replace %s: %m", real);

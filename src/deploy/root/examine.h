@@ -1,11 +1,12 @@
-/* The examination of a machine's targets for `check`, in a process of its own.
- */
+/* Examines this machine's installed targets for `deploy check`, in a separate
+ * process. */
 #ifndef DEPLOY_EXAMINE_H
 #define DEPLOY_EXAMINE_H
 
 #include "deploy/pure/question.h"
 
-/* An examination with problems begins no further target after this time. */
+/* Once an examination has found a problem and has run this long, it skips the
+ * remaining targets. */
 #define EXAMINE_LONG_MS 14000
 
 struct examiner {
@@ -13,12 +14,15 @@ struct examiner {
 	int stop_fd; /* a signalfd for SIGTERM */
 	const char *config, *state;
 	uint64_t output_max;
-	bool has_targets; /* it sets this, as the status of its answers */
+	/* Set by examine_targets if any target is installed; sent as the status
+	 * of each answer. */
+	bool has_targets;
 };
 
-/* Sends answers to the socket: a provisional one before each `health`, and then
- * the final one. It ends `health` and exits with 1 when the other end closes,
- * and when an installation advances, because that could falsify a finding. */
+/* Examines the targets, and sends to x->socket a provisional answer before each
+ * health step, and then the final answer. It stops the step and exits with 1 if
+ * the socket is closed, or if an installation advances, which could falsify a
+ * finding. */
 void examine_targets(struct examiner *x);
 
 #endif

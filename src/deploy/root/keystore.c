@@ -18,17 +18,20 @@
 #define LOCK_RETRY_MS 10
 #define BESIDE(k, name) (trust_beside((k)->path, name).text)
 
-enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in NOTICE_LOCK */
+/* The offsets of two byte-range locks in NOTICE_LOCK: one guards changes to the
+ * files, and the running agent holds the other. */
+enum { BYTE_OF_CHANGES, BYTE_OF_AGENT };
 
 bool keystore_init(struct keystore *k, const char *config)
 {
 	k->lock_fd = -1;
 	k->lock_wait_ms = 15000;
-	prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L); /* no key in a core dump */
+	/* Disable core dumps, which would contain the keys. */
+	prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L);
 	return trust_absolute(k->path, config, SYSTEM_CONFIG);
 }
 
-static struct hash stamp(const struct keystore *k)
+static struct hash hash_file_metadata(const struct keystore *k)
 {
 	const struct path beside[] = { trust_beside(k->path, NOTICE_FILE),
 				       trust_beside(k->path, NEXT_FILE),
@@ -54,7 +57,7 @@ static struct hash stamp(const struct keystore *k)
 
 bool keystore_has_changed(const struct keystore *k)
 {
-	struct hash now = stamp(k);
+	struct hash now = hash_file_metadata(k);
 
 	return !crypto_equal(&now, &k->stamp);
 }
@@ -90,9 +93,10 @@ static bool load_secrets(struct keystore *k)
 	return ok;
 }
 
-/* Reads the notice and the list. Ignoring a bad one lets the machine recover by
- * itself: the seeds supply the notice again, and all keys count as new. */
-static void load_lists(struct keystore *k)
+/* Reads the notice and the list of known machines. A damaged file is ignored,
+ * so that the machine recovers by itself: the seeds supply the notice again,
+ * and all machine keys count as newly seen. */
+static void load_notice_and_known_keys(struct keystore *k)
 {
 	struct path notice = trust_beside(k->path, NOTICE_FILE);
 	struct path known = trust_beside(k->path, KNOWN_FILE);
@@ -118,7 +122,7 @@ bool keystore_load(struct keystore *k)
 	const char *key_file = k->config.security.key_file;
 	struct config_fault fault;
 
-	k->stamp = stamp(k);
+	k->stamp = hash_file_metadata(k);
 	keyring_wipe(&k->keys);
 	crypto_wipe(&k->own, sizeof k->own);
 	notice_free(&k->notice);
@@ -133,13 +137,15 @@ bool keystore_load(struct keystore *k)
 		keyring_wipe(&k->keys);
 		return false;
 	}
-	load_lists(k);
+	load_notice_and_known_keys(k);
 	return true;
 }
 
-/* Applies a command of fcntl to one of the locks. Returns the lock's type after
- * it, or -1. The file stays open, because closing it would release both. */
-static int use_lock(struct keystore *k, int command, short type, off_t byte)
+/* Runs an fcntl lock command on one byte of the lock file. Returns the
+ * resulting l_type, or -1 on error. The file stays open, because closing it
+ * would release all of this process's locks on it. */
+static int fcntl_lock_byte(struct keystore *k, int command, short type,
+			   off_t byte)
 {
 	struct flock lock = { .l_type = type, .l_start = byte, .l_len = 1 };
 	struct path path = trust_beside(k->path, NOTICE_LOCK);
@@ -162,7 +168,7 @@ bool keystore_lock(struct keystore *k)
 {
 	int64_t deadline_ms = clock_ms() + k->lock_wait_ms;
 
-	while (use_lock(k, F_SETLK, F_WRLCK, BYTE_OF_CHANGES) < 0) {
+	while (fcntl_lock_byte(k, F_SETLK, F_WRLCK, BYTE_OF_CHANGES) < 0) {
 		if (k->lock_fd < 0 || clock_ms() >= deadline_ms)
 			return false;
 		poll(NULL, 0, LOCK_RETRY_MS);
@@ -178,17 +184,17 @@ bool keystore_lock(struct keystore *k)
 
 void keystore_unlock(struct keystore *k)
 {
-	use_lock(k, F_SETLK, F_UNLCK, BYTE_OF_CHANGES);
+	fcntl_lock_byte(k, F_SETLK, F_UNLCK, BYTE_OF_CHANGES);
 }
 
 bool keystore_claim(struct keystore *k)
 {
-	return use_lock(k, F_SETLK, F_WRLCK, BYTE_OF_AGENT) >= 0;
+	return fcntl_lock_byte(k, F_SETLK, F_WRLCK, BYTE_OF_AGENT) >= 0;
 }
 
 bool keystore_is_claimed(struct keystore *k)
 {
-	return use_lock(k, F_GETLK, F_WRLCK, BYTE_OF_AGENT) == F_WRLCK;
+	return fcntl_lock_byte(k, F_GETLK, F_WRLCK, BYTE_OF_AGENT) == F_WRLCK;
 }
 
 bool keystore_verify(const struct keystore *k, const char *text,
@@ -204,9 +210,10 @@ bool keystore_verify(const struct keystore *k, const char *text,
 	return ok && notice_parse(text, out);
 }
 
-/* Returns rights with which the seed can read a file of root's. It runs as the
- * owner of the key file, or with LoadCredential= as the user of the units. */
-static struct rights rights_for_seed(const struct keystore *k)
+/* Returns an owner and mode that let the local seed read a file that root
+ * writes. The seed runs as the key file's owner or, with LoadCredential=, as
+ * the user "seedpeer". */
+static struct rights seed_readable_rights(const struct keystore *k)
 {
 	const struct passwd *user;
 	struct stat st;
@@ -226,18 +233,21 @@ bool keystore_save(const struct keystore *k, const struct key_notice *n)
 {
 	return durable_write(BESIDE(k, NEXT_FILE),
 			     &(struct buf){ n->text, .len = strlen(n->text) },
-			     rights_for_seed(k)) &&
+			     seed_readable_rights(k)) &&
 	       durable_rename(BESIDE(k, NEXT_FILE), BESIDE(k, NOTICE_FILE));
 }
 
-/* Writes the key file, or the join file. */
+/* Writes the network keys to `path`: in the key file's format if that is
+ * k->key_path, and otherwise as a join file. */
 static bool write_key(const struct keystore *k, const struct keyring *keys,
 		      const char *path)
 {
 	struct buf text = { 0 };
 	bool ok;
 
-	buf_reserve(&text, JOIN_FILE_MAX); /* growing would leave copies */
+	/* Reserve all space now, because a realloc would leave key copies on
+	 * the heap. */
+	buf_reserve(&text, JOIN_FILE_MAX);
 	if (path == k->key_path)
 		join_format_keys(keys, "", &text);
 	else
@@ -248,19 +258,22 @@ static bool write_key(const struct keystore *k, const struct keyring *keys,
 	return ok;
 }
 
-/* Replaces a revoked key. The key file comes last, so that the work is repeated
- * after a crash. */
-static bool install(struct keystore *k, const struct key_notice *n)
+/* Installs the notice's network key if the current key is revoked. The key file
+ * is written after the join file, so that a crash in between repeats both. */
+static bool install_key_from_notice(struct keystore *k,
+				    const struct key_notice *n)
 {
 	struct keyring keys = { .n = 1 };
 	struct path join = trust_beside(k->path, "join");
-	char magic[sizeof JOIN_MAGIC + 3]; /* for a byte order mark */
+	/* 3 more bytes for a byte order mark. */
+	char magic[sizeof JOIN_MAGIC + 3];
 	bool ok;
 
 	if (!notice_revokes(n, &k->notice, &k->keys))
 		return true;
-	/* A key that no saved notice lists would pass for one installed by
-	 * hand. */
+	/* Accept a notice without a key for this machine only if it lists the
+	 * revoked key itself. Otherwise that key would later be mistaken for
+	 * one that was installed by hand. */
 	if (!notice_open(n, &k->own, &keys.v[0]))
 		return notice_revokes(n, NULL, &k->keys) ||
 		       FAIL("it has no key for this machine");
@@ -278,12 +291,12 @@ static bool install(struct keystore *k, const struct key_notice *n)
 
 bool keystore_install(struct keystore *k)
 {
-	return install(k, &k->notice) && keystore_load(k);
+	return install_key_from_notice(k, &k->notice) && keystore_load(k);
 }
 
-/* The key comes first, because only the earlier notice may show that the old
- * key is revoked. After a crash in between, the seeds supply the notice again.
- */
+/* The key is installed before the notice is saved, because the previous notice
+ * may be the only evidence that the old key is revoked. After a crash in
+ * between, the seeds supply the notice again. */
 bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
 {
 	struct key_notice n = { 0 };
@@ -293,7 +306,7 @@ bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
 		ok = (serial > 0 && serial <= k->notice.head.serial) ||
 		     (keystore_verify(k, text, &n) &&
 		      notice_may_follow(&n, &k->notice, &k->keys) &&
-		      install(k, &n) && keystore_save(k, &n) &&
+		      install_key_from_notice(k, &n) && keystore_save(k, &n) &&
 		      keystore_load(k));
 		keystore_unlock(k);
 	}
@@ -302,7 +315,7 @@ bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
 	       FAIL("not taking notice %" PRIu64 ": %s", serial, error_text());
 }
 
-static bool generate(struct keystore *k)
+static bool generate_machine_key(struct keystore *k)
 {
 	struct path fresh = trust_beside(k->path, KEY_FILE DURABLE_SUFFIX);
 	char *name = k->config.peer.about.name, output[ERROR_MAX];
@@ -321,7 +334,7 @@ static bool generate(struct keystore *k)
 		FAIL("cannot read the key that ssh-keygen has written"));
 }
 
-/* The public file is derived from the private one, so they cannot differ. */
+/* machine-key.pub is rewritten from the private key whenever the two differ. */
 bool keystore_renew_own(struct keystore *k, const char *daemon_name)
 {
 	const char *name = k->config.peer.about.name;
@@ -334,7 +347,7 @@ bool keystore_renew_own(struct keystore *k, const char *daemon_name)
 	     strcmp(daemon_name, name) == 0) ||
 	    (notice_brings(&k->notice, &k->keys.v[0]) &&
 	     notice_excludes(&k->notice, k->own.public_key)))
-		ok = generate(k);
+		ok = generate_machine_key(k);
 	buf_fmt(&text, "ssh-ed25519 %s %s\n", k->own.public_key, k->own.name);
 	if (ok && (!trust_read(path.text, MACHINE_KEY_MAX, &old) ||
 		   strcmp(buf_said(&old), buf_said(&text)) != 0))

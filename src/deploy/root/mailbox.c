@@ -8,8 +8,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Any user can bind an abstract name, or connect to it. */
-static bool is_own(int fd)
+/* Returns whether the socket's other end runs as our user. Abstract sockets
+ * have no permissions, so any user can bind or connect. */
+static bool is_same_user(int fd)
 {
 	struct ucred other;
 
@@ -30,7 +31,7 @@ static int open_mailbox(const struct hash *ticket, bool listens)
 	if (fd >= 0 &&
 	    (listens ? bind(fd, any, sizeof name) == 0 &&
 			       listen(fd, SOMAXCONN) == 0
-		     : connect(fd, any, sizeof name) == 0 && is_own(fd)))
+		     : connect(fd, any, sizeof name) == 0 && is_same_user(fd)))
 		return fd;
 	files_close(fd);
 	return -1;
@@ -47,7 +48,7 @@ int mailbox_connect(const struct hash *ticket)
 }
 
 /* Returns whether the socket is readable now, or becomes so in time. */
-static bool await(int fd, int64_t end_ms, int stop_fd)
+static bool await_readable(int fd, int64_t end_ms, int stop_fd)
 {
 	struct pollfd fds[] = { { fd, POLLIN, 0 }, { stop_fd, POLLIN, 0 } };
 
@@ -60,20 +61,21 @@ void mailbox_deliver(int listener, const struct buf *answer, int64_t end_ms,
 {
 	bool confirmed = false;
 
-	while (!confirmed && await(listener, end_ms, stop_fd)) {
+	while (!confirmed && await_readable(listener, end_ms, stop_fd)) {
 		int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
 
 		if (fd < 0)
 			return;
-		/* A packet must fit whole, whatever the default is. */
+		/* Enlarge the send buffer, because the whole answer must fit in
+		 * one packet. */
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ 2 * ANSWER_MAX },
 			   sizeof(int));
-		if (is_own(fd)) {
-			/* The byte also comes early, if the question is gone.
-			 */
+		if (is_same_user(fd)) {
+			/* Ignore a failed send: if the question was withdrawn,
+			 * the confirming byte has arrived already. */
 			send(fd, answer->data, answer->len, MSG_NOSIGNAL);
 			confirmed =
-				await(fd, end_ms, stop_fd) &&
+				await_readable(fd, end_ms, stop_fd) &&
 				recv(fd, &(char){ 0 }, 1, MSG_DONTWAIT) == 1;
 		}
 		close(fd);

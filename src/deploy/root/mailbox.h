@@ -1,12 +1,13 @@
-/* The socket at which the worker of a command keeps its answer, so that the
- * answer survives a restart of the agent. It is abstract, which needs no room
- * on a disk, and is named after the ticket. */
+/* A mailbox is a Unix socket on which the worker process of a `deploy run`
+ * command offers its answer, so that the answer survives a restart of the
+ * agent. The socket is named after the command's ticket, in the abstract
+ * namespace, which works on a full disk. */
 #ifndef DEPLOY_MAILBOX_H
 #define DEPLOY_MAILBOX_H
 
 #include "deploy/pure/question.h"
 
-/* These two return a socket, or -1. */
+/* mailbox_listen and mailbox_connect return a socket, or -1 on error. */
 int mailbox_listen(const struct hash *ticket);
 int mailbox_connect(const struct hash *ticket);
 /* Sends the answer to each connection in turn, until one confirms with a byte

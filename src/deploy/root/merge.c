@@ -4,9 +4,11 @@
 
 #include <sys/xattr.h>
 
-#define ADDED ".added" /* marks the entries that the live tree lacked */
+/* The suffix of an index entry for a path that the release adds. */
+#define ADDED ".added"
 
-/* A folder in both trees. Other users may be changing the live one. */
+/* File descriptors of the same folder in the live and the staged tree. Other
+ * users may be changing the live folder. */
 struct pair {
 	const struct place *place;
 	bool back;
@@ -18,8 +20,8 @@ struct origins {
 	size_t released, others;
 };
 
-static void index_name(const struct place *p, const char *path,
-		       const char *suffix, char name[PATH_MAX])
+static void format_index_path(const struct place *p, const char *path,
+			      const char *suffix, char name[PATH_MAX])
 {
 	struct digest digest = digest_of(path, strlen(path));
 	char hex[DIGEST_HEX + 1];
@@ -47,14 +49,14 @@ static bool copy_permissions(int from, int to)
 	       fchmod(to, st.st_mode & 07777) == 0;
 }
 
-static bool index_as(const struct place *p, const struct tree_node *node,
-		     const char *suffix)
+static bool add_to_index(const struct place *p, const struct tree_node *node,
+			 const char *suffix)
 {
 	char name[PATH_MAX];
 	int from = -1, to = -1;
 	bool ok;
 
-	index_name(p, node->path, suffix, name);
+	format_index_path(p, node->path, suffix, name);
 	if (S_ISDIR(node->stat.st_mode))
 		ok = (from = tree_open(node->folder, node->name)) >= 0 &&
 		     mkdir(name, 0700) == 0 &&
@@ -68,7 +70,7 @@ static bool index_as(const struct place *p, const struct tree_node *node,
 	       FAIL("cannot link to %s: %m", node->path);
 }
 
-/* Visits the entries of a folder, including the kept ones. */
+/* Visits the direct children of a folder, including those that match `keep`. */
 static bool visit_entries(void *visitor, const struct tree_node *node)
 {
 	const struct tree_visitor *v = visitor;
@@ -84,8 +86,9 @@ static bool visit_entries(void *visitor, const struct tree_node *node)
 }
 
 /* Visits the staged entries, except those inside kept folders. */
-static bool each_staged(const struct place *p,
-			bool (*visit)(void *, const struct tree_node *))
+static bool visit_staged_entries(const struct place *p,
+				 bool (*visit)(void *,
+					       const struct tree_node *))
 {
 	struct tree_visitor v = { visit, (void *)p, false };
 
@@ -94,7 +97,7 @@ static bool each_staged(const struct place *p,
 		(struct tree_visitor){ visit_entries, &v, false });
 }
 
-static bool exists(const struct place *p, const char *relative)
+static bool exists_in_live_tree(const struct place *p, const char *relative)
 {
 	char path[PATH_MAX];
 
@@ -102,46 +105,48 @@ static bool exists(const struct place *p, const char *relative)
 	return tree_stat(path).st_mode != 0;
 }
 
-/* Returns whether the staged entry is live, or is a side file, which need not
- * be.
- */
-static bool is_settled(void *place, const struct tree_node *node)
+/* Returns whether a staged entry exists in the live tree, or is a kept SQLite
+ * -wal, -shm or -journal file, which may be missing. */
+static bool is_present_or_optional(void *place, const struct tree_node *node)
 {
 	char database[PATH_MAX];
 
-	return exists(place, node->path) ||
+	return exists_in_live_tree(place, node->path) ||
 	       (tree_is_kept(node) && tree_database_of(node->path, database));
 }
 
 bool merge_is_complete(const struct place *p)
 {
-	return each_staged(p, is_settled);
+	return visit_staged_entries(p, is_present_or_optional);
 }
 
-static bool index_old(void *place, const struct tree_node *node)
+static bool index_old_entry(void *place, const struct tree_node *node)
 {
-	return index_as(place, node, "");
+	return add_to_index(place, node, "");
 }
 
-static bool index_added(void *place, const struct tree_node *node)
+static bool index_entry_if_added(void *place, const struct tree_node *node)
 {
-	return exists(place, node->path) || index_as(place, node, ADDED);
+	return exists_in_live_tree(place, node->path) ||
+	       add_to_index(place, node, ADDED);
 }
 
 bool merge_index(const struct place *p)
 {
 	return place_make_folder(p->index, 0700) &&
-	       tree_walk_except(
-		       p->path, p->keep,
-		       (struct tree_visitor){ index_old, (void *)p, false }) &&
+	       tree_walk_except(p->path, p->keep,
+				(struct tree_visitor){ index_old_entry,
+						       (void *)p, false }) &&
 	       tree_walk(p->staged,
-			 (struct tree_visitor){ index_added, (void *)p,
+			 (struct tree_visitor){ index_entry_if_added, (void *)p,
 						false }) &&
 	       place_sync_disk(p->staging);
 }
 
-/* Refuses a link or file that a pattern names as a parent. */
-static bool check_node(void *unused, const struct tree_node *node)
+/* Fails if the node is a link or file, but a `keep` pattern needs it to be a
+ * folder. */
+static bool check_kept_parent_is_folder(void *unused,
+					const struct tree_node *node)
 {
 	char words[PATH_MAX + 1], parent[PATH_MAX];
 
@@ -157,7 +162,7 @@ static bool check_node(void *unused, const struct tree_node *node)
 
 bool merge_check(const struct place *p)
 {
-	struct tree_visitor v = { check_node, NULL, false };
+	struct tree_visitor v = { check_kept_parent_is_folder, NULL, false };
 
 	return tree_walk_except(p->path, p->keep, v) &&
 	       tree_walk_except(p->staged, p->keep, v);
@@ -165,8 +170,8 @@ bool merge_check(const struct place *p)
 
 static bool swap_node(void *pair, const struct tree_node *node);
 
-/* Swaps the entries and permissions of a folder. Unless it is `wanted`, it
- * stays only for the kept paths in it. */
+/* Swaps the entries and permissions of a folder. If `wanted` is false, the live
+ * folder is then removed, unless kept paths remain in it. */
 static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 			const char *indexed, bool wanted)
 {
@@ -192,22 +197,24 @@ static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 	return ok;
 }
 
-static bool is_added(const struct place *p, const char *path)
+static bool is_added_by_release(const struct place *p, const char *path)
 {
 	char indexed[PATH_MAX];
 
-	index_name(p, path, ADDED, indexed);
+	format_index_path(p, path, ADDED, indexed);
 	return tree_stat(indexed).st_mode != 0;
 }
 
-/* Installs a kept path from the release, unless it exists. The side file of a
- * database would corrupt any other than the release's own. */
-static bool seed(const struct pair *p, const struct tree_node *node)
+/* Installs the release's version of a kept path if the path does not exist yet.
+ * An SQLite journal is skipped if the database was there before, because it
+ * would corrupt that database. */
+static bool install_kept_if_missing(const struct pair *p,
+				    const struct tree_node *node)
 {
 	char database[PATH_MAX], path[PATH_MAX];
 	bool foreign = tree_database_of(node->path, database) &&
-		       exists(p->place, database) &&
-		       !is_added(p->place, database);
+		       exists_in_live_tree(p->place, database) &&
+		       !is_added_by_release(p->place, database);
 
 	if (!foreign &&
 	    !tree_move(p->staged, node->name, p->live, node->name) &&
@@ -217,15 +224,16 @@ static bool seed(const struct pair *p, const struct tree_node *node)
 	       tree_remove(path);
 }
 
-/* Counts a file, or those in a folder, by who has put them there. */
-static bool count_origins(void *origins, const struct tree_node *node)
+/* Counts the files at or below the node, separately for those that the release
+ * has added and for all others. */
+static bool count_files_by_origin(void *origins, const struct tree_node *node)
 {
 	struct origins *o = origins;
 	int fd = tree_open(node->folder, node->name);
 
 	if (fd >= 0)
-		tree_each(node, fd, -1, count_origins, o);
-	else if (is_added(o->place, node->path))
+		tree_each(node, fd, -1, count_files_by_origin, o);
+	else if (is_added_by_release(o->place, node->path))
 		o->released++;
 	else
 		o->others++;
@@ -233,21 +241,21 @@ static bool count_origins(void *origins, const struct tree_node *node)
 	return true;
 }
 
-/* Takes back a kept path that the release has installed, as a whole, so that
- * the next release installs it again. A folder stays if only the application
- * has files in it. A side file follows its database. */
-static bool unseed(const struct pair *p, const struct tree_node *node,
-		   bool is_folder)
+/* In a rollback, removes a kept path that the release has added, as a whole, so
+ * that the next release installs it again. A folder stays if all its files are
+ * the application's. An SQLite journal is removed with its database. */
+static bool remove_added_kept_path(const struct pair *p,
+				   const struct tree_node *node, bool is_folder)
 {
 	struct origins o = { p->place, 0, 0 };
 	char database[PATH_MAX];
-	bool leaves =
-		is_added(p->place, node->path) ||
-		(tree_database_of(node->path, database) &&
-		 is_added(p->place, database) && !exists(p->place, database));
+	bool leaves = is_added_by_release(p->place, node->path) ||
+		      (tree_database_of(node->path, database) &&
+		       is_added_by_release(p->place, database) &&
+		       !exists_in_live_tree(p->place, database));
 
 	if (leaves && is_folder)
-		count_origins(&o, node);
+		count_files_by_origin(&o, node);
 	return !leaves || (o.others > 0 && o.released == 0) ||
 	       tree_move(p->live, node->name, p->staged, node->name) ||
 	       errno == EEXIST || FAIL("cannot remove %s: %m", node->path);
@@ -260,7 +268,7 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	struct stat live, staged, old;
 	char indexed[PATH_MAX];
 
-	index_name(p->place, node->path, "", indexed);
+	format_index_path(p->place, node->path, "", indexed);
 	if (!tree_look(p->live, node->name, &live) ||
 	    !tree_look(p->staged, node->name, &staged) ||
 	    !tree_look(AT_FDCWD, indexed, &old))
@@ -268,8 +276,10 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	present.folder = live.st_mode != 0 ? p->live : p->staged;
 	if (tree_is_kept(&present))
 		return p->back ? live.st_mode == 0 ||
-					 unseed(p, node, S_ISDIR(live.st_mode))
-			       : staged.st_mode == 0 || seed(p, node);
+					 remove_added_kept_path(
+						 p, node, S_ISDIR(live.st_mode))
+			       : staged.st_mode == 0 ||
+					 install_kept_if_missing(p, node);
 	if (S_ISDIR(live.st_mode) &&
 	    (S_ISDIR(staged.st_mode) || staged.st_mode == 0))
 		return swap_folder(p, node, indexed,

@@ -8,15 +8,16 @@
 
 /* Checks that the parents of the kept paths are folders in both trees. */
 bool merge_check(const struct place *p);
-/* Returns whether the path has all staged entries. Its fingerprint omits kept
- * paths and empty folders. */
+/* Returns whether every staged entry also exists at the target's path. A
+ * fingerprint cannot tell, because it omits kept paths and empty folders. */
 bool merge_is_complete(const struct place *p);
 /* Fills p->index with a hard link to each old file, and an empty copy of each
  * old folder, and likewise for the entries that the release adds. After a
  * crash, these tell which entries were swapped. */
 bool merge_index(const struct place *p);
-/* Swaps the staged entries in, or the old ones back. The latter also takes back
- * the kept files that the release has installed, and can be repeated. */
+/* Swaps the staged entries in or, with `back`, restores the old ones. Restoring
+ * also removes the kept files that the release has added, and is safe to
+ * repeat. */
 bool merge_swap(const struct place *p, bool back);
 
 #endif

@@ -1,6 +1,6 @@
-/* The responder, which is the agent's root process for questions. It issues
- * tickets, and forks a worker for each command and examination. It waits for
- * none of them, and not for the installer. */
+/* The responder is the agent's root process for `deploy run` and `deploy
+ * check`. It issues tickets, and forks a worker for each command and
+ * examination. It never waits for a worker or for the installer. */
 #ifndef DEPLOY_RESPOND_H
 #define DEPLOY_RESPOND_H
 
@@ -8,18 +8,23 @@
 
 struct responder {
 	const char *config, *state;
-	int stop_fd; /* a signalfd, which a worker inherits for its own signals
-		      */
+	/* A signalfd for SIGINT and SIGTERM. Each worker inherits it to receive
+	 * its own signals. */
+	int stop_fd;
 	struct ticket tickets[TICKETS];
-	int examiner;                   /* its process, or 0 */
-	int64_t examined_ms, rested_ms; /* when it began; when the next may */
+	int examiner; /* pid of the worker for `deploy check`, or 0 */
+	/* When the last examination began, and the earliest time for the
+	 * next. */
+	int64_t examined_ms, rested_ms;
 };
 
-/* Returns a socket that receives the answer, without its ID, as one packet. If
- * it ends without one, or is -1, a check must be asked again later. */
+/* Handles a question, and returns a socket on which the answer, without its ID,
+ * arrives as one packet. If the result is -1, or the socket closes without an
+ * answer, a check must be asked again later. */
 int respond(struct responder *r, const char *text);
-/* Answers the messenger until a channel closes. Returns whether that was the
- * installer's, which ends the agent. */
+/* Answers questions from the socket `messenger` until either socket closes.
+ * Returns true if `installer` has closed, which means that the agent is
+ * stopping. */
 bool respond_run(struct responder *r, int messenger, int installer);
 
 #endif

@@ -10,17 +10,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT_TAIL 300 /* in an error, which all machines store */
+/* Bytes of a program's output that go into an error message. They are few,
+ * because every machine stores the message. */
+#define OUTPUT_TAIL 300
 #define KEPT_TAIL 16384
 #define BOOT_TIMEOUT_MS 120000
-#define SHUTDOWN_WAIT_MS (SHUTDOWN_NEAR_MS + 60000) /* logind may delay it */
+/* Wait an extra minute for a shutdown, because logind may delay it. */
+#define SHUTDOWN_WAIT_MS (SHUTDOWN_NEAR_MS + 60000)
 #define SHUTDOWN_PAUSE_MS 500
 #define LOGIND_TIMEOUT_MS 10000
 #define HEALTH_PAUSE_MIN_MS 50
 #define HEALTH_PAUSE_MAX_MS 1000
 
 static int stop_fd = -1;
-static struct buf printed; /* by the last program */
+static struct buf printed; /* the output of the last run_program */
 static struct step_failure failure;
 
 void run_stop_at(int fd)
@@ -69,7 +72,7 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 }
 
 /* Returns whether systemd reports a shutdown. `option` may be NULL. */
-static bool ask_systemd(char *option)
+static bool is_systemd_stopping(char *option)
 {
 	char *argv[] = { "systemctl", "is-system-running", option, NULL };
 	char state[ERROR_MAX] = "";
@@ -81,12 +84,12 @@ static bool ask_systemd(char *option)
 
 bool run_is_shutting_down(void)
 {
-	return ask_systemd(NULL);
+	return is_systemd_stopping(NULL);
 }
 
 void run_await_boot(void)
 {
-	ask_systemd("--wait");
+	is_systemd_stopping("--wait");
 }
 
 bool run_is_shutdown_scheduled(int64_t near_ms)
@@ -106,17 +109,18 @@ bool run_is_shutdown_scheduled(int64_t near_ms)
 	       decide_shutdown_near(answer, clock_wall_ms(), near_ms);
 }
 
-/* logind comes first, because it hands a shutdown over to systemd. */
+/* Ask logind before systemd: logind hands a shutdown over to systemd, so the
+ * opposite order could miss it. */
 bool run_expects_shutdown(int64_t near_ms)
 {
-	return run_is_shutdown_scheduled(near_ms) || ask_systemd(NULL);
+	return run_is_shutdown_scheduled(near_ms) || is_systemd_stopping(NULL);
 }
 
 void run_await_shutdown(void)
 {
 	int64_t deadline_ms = clock_ms() + SHUTDOWN_WAIT_MS;
 
-	while (!ask_systemd(NULL)) {
+	while (!is_systemd_stopping(NULL)) {
 		if (!run_expects_shutdown(SHUTDOWN_NEAR_MS))
 			return;
 		if (clock_ms() >= deadline_ms) {
@@ -134,7 +138,7 @@ void run_exit_at_shutdown(void)
 	char error[ERROR_MAX];
 
 	FORMAT(error, "%s", error_text());
-	if (ask_systemd(NULL)) {
+	if (is_systemd_stopping(NULL)) {
 		SAY("a shutdown has interrupted the release");
 		exit(EXIT_SUCCESS);
 	}
@@ -146,15 +150,16 @@ struct step_failure *run_failure(void)
 	return &failure;
 }
 
-static bool run_within(const struct target *t, enum target_step step,
-		       int64_t ms)
+static bool run_step_with_timeout(const struct target *t, enum target_step step,
+				  int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
 	int64_t deadline_ms = clock_ms() + ms;
 	char output[ERROR_MAX];
 	bool ok = *argv[2] == '\0' || run_program(argv, NULL, 0, ms, output);
 
-	/* As in run_health, a run that was cut short replaces no other. */
+	/* If this run has timed out, keep the previous run's output, which is
+	 * more informative. */
 	if (ok || clock_left(deadline_ms) > 0)
 		buf_free(&failure.output);
 	if (ok)
@@ -168,9 +173,11 @@ static bool run_within(const struct target *t, enum target_step step,
 
 bool run_step(const struct target *t, enum target_step step)
 {
-	bool ok = t == NULL || run_within(t, step, t->timeout_ms);
+	bool ok = t == NULL || run_step_with_timeout(t, step, t->timeout_ms);
 
-	if (step == STEP_HEALTH) /* a single run fails no release */
+	/* A single failed health step fails no release, so its output is not
+	 * logged. */
+	if (step == STEP_HEALTH)
 		buf_free(&failure.output);
 	return ok;
 }
@@ -181,10 +188,10 @@ bool run_health(const struct target *t)
 	int pause_ms = HEALTH_PAUSE_MIN_MS;
 	char last[ERROR_MAX] = "";
 
-	while (t != NULL &&
-	       !run_within(t, STEP_HEALTH, clock_left(deadline_ms))) {
-		/* A run that the deadline cut short says less than the one
-		 * before. */
+	while (t != NULL && !run_step_with_timeout(t, STEP_HEALTH,
+						   clock_left(deadline_ms))) {
+		/* If the deadline has cut this run short, keep the previous
+		 * run's error, which is more informative. */
 		if (*last == '\0' || clock_left(deadline_ms) > 0)
 			FORMAT(last, "%s", error_text());
 		if (clock_left(deadline_ms) <= pause_ms)

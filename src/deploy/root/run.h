@@ -8,35 +8,37 @@
 
 struct step_failure {
 	enum target_step step;
-	struct buf output; /* its last 16 KiB */
+	struct buf output; /* the last 16 KiB that the step has printed */
 };
 
 /* Returns whether systemd runs the daemons of this configuration. */
 bool run_has_services(const char *config);
-/* Runs a program. Its error, and `output`, have the end of what it printed. */
+/* Runs a program, and returns whether it exited with 0. The end of its output
+ * is copied to `output`, and on failure also into error_text(). */
 bool run_program(char *const *argv, const char *input, size_t input_bytes,
 		 int64_t timeout_ms, char output[ERROR_MAX]);
 /* Waits up to two minutes until systemd has completed the boot. */
 void run_await_boot(void);
 bool run_is_shutting_down(void);
-/* Makes each later program end as at its timeout, once fd is readable. */
+/* Makes run_program terminate its program as soon as `fd` becomes readable. */
 void run_stop_at(int fd);
 /* Returns whether logind has a shutdown that is due within near_ms. */
 bool run_is_shutdown_scheduled(int64_t near_ms);
 /* Returns whether a shutdown has begun, or is due within near_ms. */
 bool run_expects_shutdown(int64_t near_ms);
-/* Exits once a near shutdown begins. Returns if there is none, if it is
- * cancelled, or after four minutes. */
+/* Waits for an imminent shutdown, and exits the process when it begins. Returns
+ * if none is scheduled, if it is cancelled, or after four minutes. */
 void run_await_shutdown(void);
-/* Exits during a shutdown, when a failure says nothing about the release. The
- * next start treats that as interrupted. Otherwise it keeps the error. */
+/* Exits the process if the system is shutting down, because a failure then says
+ * nothing about the release; the next start counts an interruption. Otherwise
+ * it returns with error_text() unchanged. */
 void run_exit_at_shutdown(void);
 /* Runs a step once. It succeeds if the target is NULL or lacks the step. */
 bool run_step(const struct target *t, enum target_step step);
 /* Repeats `health` until it passes, or its timeout has expired. */
 bool run_health(const struct target *t);
-/* Returns the last step, and its output if it has failed a release. The caller
- * frees that before the next step. */
+/* Returns the last failed step and its output, which is empty if there is
+ * nothing to log. The caller frees the output before the next step runs. */
 struct step_failure *run_failure(void);
 
 #endif

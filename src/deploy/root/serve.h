@@ -6,9 +6,10 @@
 
 #include "deploy/root/lifeline.h"
 
-/* Recovers from a crash, and answers the courier until `stop_fd` is readable.
- * The paths are absolute. With the channel -1, it only recovers. The
- * responder gets a byte once it may begin. */
+/* Runs the installer: recovers from a crash, and answers requests on `channel`
+ * until `stop_fd` is readable. If `channel` is -1, it only recovers. It sends a
+ * byte to `responder` once the files are restored. All paths must be
+ * absolute. */
 bool serve_courier(int channel, int responder, int stop_fd,
 		   const struct lifeline *lifeline, const char *state);
 

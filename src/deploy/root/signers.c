@@ -5,8 +5,10 @@
 #include "deploy/root/trust.h"
 #include "io/os/files.h"
 
-/* Appends a line with a key, after ssh-keygen has read it. */
-static bool add_key(struct buf *list, const char *line, size_t n, bool bare)
+/* Appends a line of the signers file to `list`. Fails if the line is malformed,
+ * or ssh-keygen cannot read its key. */
+static bool append_signer_line(struct buf *list, const char *line, size_t n,
+			       bool bare)
 {
 	int key = release_find_key(line);
 	char *argv[] = { "ssh-keygen", "-lf", "-", NULL }, output[ERROR_MAX];
@@ -41,7 +43,8 @@ static bool read_keys(const char *path, bool bare, struct buf *text,
 		size_t n = strlen(line);
 
 		typed_trim(&line, &n);
-		if (n > 0 && *line != '#' && !add_key(list, line, n, bare))
+		if (n > 0 && *line != '#' &&
+		    !append_signer_line(list, line, n, bare))
 			return FAIL("%s: line %u: %s", path, number,
 				    error_text());
 	}

@@ -10,7 +10,8 @@
 #define NAME "seedpeer-deploy-stand-in.service"
 #define UNIT "/etc/systemd/system/" NAME
 #define WANTS "/etc/systemd/system/multi-user.target.wants"
-/* With "@", the second word becomes argv[0]. */
+/* The systemd unit for the agent's copy. The "@" in ExecStart passes the
+ * installed program's path as argv[0]. */
 #define UNIT_TEXT                                                        \
 	"[Unit]\n"                                                       \
 	"Description=Seed and Peer test of a release after its reboot\n" \
@@ -26,7 +27,7 @@
 	"TimeoutStopSec=1h\n"                                            \
 	"KillMode=process\n"
 
-static bool is_replaced(const char *program)
+static bool is_program_replaced(const char *program)
 {
 	struct stat running, installed;
 
@@ -40,7 +41,7 @@ void stand_in_create(const struct lifeline *l, const char *state)
 	struct buf program = { 0 }, unit = { 0 };
 	char copy[PATH_MAX];
 
-	if (!run_has_services(l->config) || !is_replaced(l->program))
+	if (!run_has_services(l->config) || !is_program_replaced(l->program))
 		return;
 	FORMAT(copy, "%s" COPY, state);
 	buf_fmt(&unit, UNIT_TEXT, copy, copy, l->program, state,

@@ -8,12 +8,13 @@
 
 #include "deploy/root/lifeline.h"
 
-/* Creates the copy in the state and its unit, if the program has been replaced.
- * After a failure, the installed agent is on its own. */
+/* If the agent's program has been replaced, copies the running one into the
+ * state folder, and creates a systemd unit for it. A failure is only logged;
+ * the newly installed agent then tests the release. */
 void stand_in_create(const struct lifeline *l, const char *state);
 void stand_in_remove(const struct lifeline *l, const char *state);
-/* Returns whether this is the copy, and then sets l->program to the installed
- * one. */
+/* Returns whether this process is the copy that stand_in_create made. If so, it
+ * sets l->program to the installed agent's path. */
 bool stand_in_is_running(struct lifeline *l, const char *state);
 
 #endif

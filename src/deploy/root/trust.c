@@ -11,19 +11,20 @@
 
 #define LINKS_MAX 16
 
-static bool check_path(const char *path, bool last, unsigned links);
+static bool check_path_trusted(const char *path, bool last, unsigned links);
 
-/* Checks the last component of a path whose parents have passed. A sticky
- * folder such as /tmp protects what we own in it, so it passes unless it is
- * `last`. */
-static bool check_component(const char *path, bool last, unsigned links)
+/* Checks that no other user can change the path's last component; its parents
+ * are already checked. A sticky folder such as /tmp protects our files in it,
+ * so it passes unless `last` is set. */
+static bool check_component_trusted(const char *path, bool last, unsigned links)
 {
 	char link[PATH_MAX] = "", destination[PATH_MAX];
 	struct stat st;
 
 	if (lstat(path, &st) != 0)
 		return FAIL("%s: %m", path);
-	/* In a user namespace, the owner of / is not 0. */
+	/* Treat the owner of / as root, whose uid need not be 0 in a user
+	 * namespace. */
 	if (st.st_uid != geteuid() && st.st_uid != tree_stat("/").st_uid)
 		return FAIL("%s belongs to another user", path);
 	if (!S_ISLNK(st.st_mode))
@@ -35,16 +36,17 @@ static bool check_component(const char *path, bool last, unsigned links)
 		    *link == '/' ? 0 : (int)(strrchr(path, '/') + 1 - path),
 		    path, link))
 		return FAIL("cannot follow the link %s", path);
-	return check_path(destination, last, links + 1);
+	return check_path_trusted(destination, last, links + 1);
 }
 
-static bool check_path(const char *path, bool last, unsigned links)
+static bool check_path_trusted(const char *path, bool last, unsigned links)
 {
 	char prefix[PATH_MAX];
 
 	for (size_t n = 1;; n += 1 + strcspn(path + n + 1, "/")) {
 		FORMAT(prefix, "%.*s", (int)n, path);
-		if (!check_component(prefix, last && path[n] == '\0', links))
+		if (!check_component_trusted(prefix, last && path[n] == '\0',
+					     links))
 			return false;
 		if (path[n] == '\0')
 			return true;
@@ -53,7 +55,7 @@ static bool check_path(const char *path, bool last, unsigned links)
 
 bool trust_path(const char *path, bool sticky)
 {
-	return check_path(path, !sticky, 0);
+	return check_path_trusted(path, !sticky, 0);
 }
 
 bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback)
@@ -67,7 +69,7 @@ bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback)
 	       FAIL("cannot make %s absolute", path);
 }
 
-static bool read_exactly(const char *path, size_t max, struct buf *text)
+static bool read_trusted_file(const char *path, size_t max, struct buf *text)
 {
 	enum err e;
 
@@ -83,7 +85,7 @@ static bool read_exactly(const char *path, size_t max, struct buf *text)
 
 bool trust_read(const char *path, size_t max, struct buf *text)
 {
-	bool ok = read_exactly(path, max, text);
+	bool ok = read_trusted_file(path, max, text);
 
 	typed_unmark(text->data, text->len);
 	return ok;
@@ -133,14 +135,16 @@ bool trust_machine(const char *config, struct about *machine)
 }
 
 /* A temporary file for ssh-keygen to read. */
-struct handover {
-	struct path path; /* empty until it exists */
-	int memory;       /* its descriptor if it is not on the disk, or -1 */
+struct temp_file {
+	struct path path; /* empty until the file is created */
+	/* The memfd that holds the file, or -1 if it is on the disk. */
+	int memory;
 };
 
-/* Writes the file `scratch` with a suffix, or one in memory for NULL. */
-static bool hand_over(struct handover *h, const char *scratch,
-		      const char *suffix, const char *text)
+/* Writes `text` to the file named `scratch` plus `suffix`, or to a memfd if
+ * `scratch` is NULL. */
+static bool write_temp_file(struct temp_file *h, const char *scratch,
+			    const char *suffix, const char *text)
 {
 	char self[DECIMAL_MAX + 1] = "";
 	FILE *file;
@@ -160,7 +164,7 @@ static bool hand_over(struct handover *h, const char *scratch,
 	       FAIL("agent: %s: %m", h->path.text);
 }
 
-static void take_back(const struct handover *h)
+static void remove_temp_file(const struct temp_file *h)
 {
 	int saved = errno;
 
@@ -174,7 +178,7 @@ static void take_back(const struct handover *h)
 bool trust_signature(const struct signed_text *s, const char *config,
 		     const char *scratch, char signer[SIGNER_MAX])
 {
-	struct handover signature = { .memory = -1 }, copy = { .memory = -1 };
+	struct temp_file signature = { .memory = -1 }, copy = { .memory = -1 };
 	struct path signers = trust_beside(config, SIGNERS);
 	const char *argv[] = {
 		"ssh-keygen", "-Yverify",          "-n", s->space,
@@ -184,13 +188,15 @@ bool trust_signature(const struct signed_text *s, const char *config,
 	char output[ERROR_MAX];
 	struct buf list = { 0 };
 	const char *key;
-	bool ok = hand_over(&signature, scratch, "", s->signature) &&
-		  (read_exactly(signers.text, SIGNERS_MAX, &list) ||
+	bool ok = write_temp_file(&signature, scratch, "", s->signature) &&
+		  (read_trusted_file(signers.text, SIGNERS_MAX, &list) ||
 		   FAIL("signature: %s", error_text()));
 
-	/* ssh-keygen would take a byte order mark for a part of the line. */
+	/* Give ssh-keygen a copy without byte order marks, which it would read
+	 * as part of a line. */
 	if (ok && typed_unmark(list.data, list.len)) {
-		ok = hand_over(&copy, scratch, ".signers", buf_said(&list));
+		ok = write_temp_file(&copy, scratch, ".signers",
+				     buf_said(&list));
 		argv[5] = copy.path.text;
 	}
 	ok = ok && (run_program((char **)argv, s->text,
@@ -199,8 +205,8 @@ bool trust_signature(const struct signed_text *s, const char *config,
 		    FAIL("signature: not signed by a key that %s permits for "
 			 "%s (%s)",
 			 signers.text, s->purpose, error_text()));
-	take_back(&copy);
-	take_back(&signature);
+	remove_temp_file(&copy);
+	remove_temp_file(&signature);
 	if (ok && (key = strstr(output, "SHA256:")) != NULL)
 		text_format(signer, SIGNER_MAX, "%s", key);
 	if (ok)
@@ -209,10 +215,10 @@ bool trust_signature(const struct signed_text *s, const char *config,
 	return ok;
 }
 
-struct evidence trust_verify(const struct release *r, const char *config,
-			     const char *scratch)
+struct admission_facts trust_verify(const struct release *r, const char *config,
+				    const char *scratch)
 {
-	struct evidence e = { .now_ms = clock_wall_ms() };
+	struct admission_facts e = { .now_ms = clock_wall_ms() };
 	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2];
 	struct signed_text s = { r->text, r->text + r->signed_bytes,
 				 SIGNATURE_NAMESPACE, identity, "this target" };

@@ -16,33 +16,39 @@ struct path {
 };
 
 struct signed_text {
-	const char *text, *signature; /* which follows it directly */
-	const char *space, *identity; /* for ssh-keygen */
-	const char *purpose;          /* for the error */
+	/* The text ends where `signature` begins. */
+	const char *text, *signature;
+	const char *space, *identity; /* ssh-keygen's namespace and principal */
+	/* Names the needed permission in an error message. */
+	const char *purpose;
 };
 
-/* Makes the path, or else `fallback`, absolute. Links stay, to be checked. */
+/* Makes `path`, or `fallback` if it is NULL, absolute. Symbolic links are not
+ * resolved, so that trust_path can check them. */
 bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback);
 /* Checks that only root and this user can change or redirect an absolute path.
  * With `sticky`, it may itself be a folder like /tmp. */
 bool trust_path(const char *path, bool sticky);
-/* Appends a file that passes trust_path. */
+/* Appends a file's content to `text`. Fails if another user could change the
+ * file. */
 bool trust_read(const char *path, size_t max, struct buf *text);
 /* Returns the path of a file in the folder of the configuration. */
 struct path trust_beside(const char *config, const char *name);
-/* Reads a trusted configuration and its drop-ins; they must name the machine.
- */
+/* Reads the configuration and its drop-in files. Fails if another user could
+ * change them, or if they set no [peer] name. */
 bool trust_config(const char *path, struct config *c);
-/* Does the same for only the name and the tags. */
+/* Reads the machine's name and tags from the configuration, with the checks of
+ * trust_config. */
 bool trust_machine(const char *config, struct about *machine);
-/* Verifies a signature with the current list of signers, and names the signer
- * by the key's comment or else by its fingerprint. It writes the file
- * `scratch`. For NULL it uses memory, which works on a full disk but not in a
- * process that forbids core dumps. */
+/* Verifies a signature against the signers file, and sets `signer` to the key's
+ * comment or fingerprint. `scratch` is the path for a temporary file. With NULL
+ * it uses a memfd, which works on a full disk but not in a process that has
+ * disabled core dumps. */
 bool trust_signature(const struct signed_text *s, const char *config,
 		     const char *scratch, char signer[SIGNER_MAX]);
-/* Verifies the release against the current files, with `scratch` as above. */
-struct evidence trust_verify(const struct release *r, const char *config,
-			     const char *scratch);
+/* Verifies a release against the current signers file and configuration.
+ * `scratch` is the path for a temporary file, or NULL to use memory. */
+struct admission_facts trust_verify(const struct release *r, const char *config,
+				    const char *scratch);
 
 #endif
