@@ -2,6 +2,7 @@
  * installation, rollback and recovery. The installer has a single thread.
  * These checks make no system call, so injected disk faults cannot upset them;
  * the crash tests compare the files on the disk. */
+#include "deploy/root/aside.h"
 #include "deploy/root/install.h"
 #include "deploy/root/merge.h"
 #include "deploy/root/stage.h"
@@ -10,12 +11,14 @@
 
 #include <string.h>
 
+WRAP(aside_expire);
 WRAP(install_recover);
 WRAP(install_release);
 WRAP(install_resume);
 WRAP(install_roll_back);
 WRAP(merge_swap);
 WRAP(place_disk_id);
+WRAP(place_folder_id);
 WRAP(place_swap);
 WRAP(records_save);
 WRAP(stage_content);
@@ -29,13 +32,16 @@ static struct history {
 	uint64_t first_serial;  /* the attempt's serial when the call began */
 	uint64_t backlog;       /* as the courier has claimed it */
 	uint64_t disk_id;       /* the last result of place_disk_id */
+	uint64_t folder_id;     /* the last result of place_folder_id */
 	uint64_t interruptions; /* the count before a rollback's result */
 } seen;
 
 static void begin_call(const struct target_state *r)
 {
 	seen = (struct history){ r, r->phase,
-				 .first_serial = r->attempt.release.serial };
+				 .first_serial = r->attempt.release.serial,
+				 .disk_id = UINT64_MAX,
+				 .folder_id = UINT64_MAX };
 }
 
 static bool is_attempt_final(const struct target_state *r)
@@ -80,8 +86,9 @@ static void check_commit(const struct target_state *r)
 	INVARIANT(r->result.failed_serial == 0 && !r->result.edited);
 	INVARIANT(seen.phase != PHASE_SWAP);
 	INVARIANT(r->result.changed == (seen.phase == PHASE_RELOAD));
-	INVARIANT(r->result.changed || old->serial == 0 ||
-		  r->result.since_ms == old->since_ms);
+	INVARIANT((r->result.changed || old->serial == 0) ==
+		  (r->result.since_ms != old->since_ms));
+	INVARIANT(r->parent_id == seen.folder_id);
 }
 
 /* The phases follow each other in order, and each is saved with the facts that
@@ -192,6 +199,18 @@ bool __wrap_merge_swap(const struct place *p, bool back)
 uint64_t __wrap_place_disk_id(const struct place *p, uint64_t parents)
 {
 	return seen.disk_id = __real_place_disk_id(p, parents);
+}
+
+uint64_t __wrap_place_folder_id(const char *folder)
+{
+	return seen.folder_id = __real_place_folder_id(folder);
+}
+
+/* The first call starts the clock by which moved-aside files expire. */
+void __wrap_aside_expire(struct records *all, struct target_state *r)
+{
+	__real_aside_expire(all, r);
+	INVARIANT(r->aged_ms != 0);
 }
 
 /* Each rollback calls this function just before it sets its result. */
