@@ -25,7 +25,8 @@ static _Thread_local struct events {
 	uint64_t previous, failed, waiting; /* copied from the last View */
 } seen;
 
-/* A new connection is ready for a request, and may be kept afterwards. */
+/* A new connection is ready for a request. Only the dials of direct.c come
+ * through here, and they ask the member to keep the connection open. */
 enum err __wrap_call_open(struct caller *c, struct waker *w,
 			  const struct member_record *m,
 			  struct query_connection **out)
@@ -190,6 +191,7 @@ void __wrap_receipt_ask(struct caller *c, struct waker *w,
 			struct member_result *r)
 {
 	const struct request *q = c->request;
+	/* round.c, the only caller, passes the dial_status of a task. */
 	const struct member_task *t =
 		(void *)((char *)p - offsetof(struct member_task, dial_status));
 

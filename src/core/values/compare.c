@@ -12,8 +12,8 @@
 #define ANSWER_PART_MS 30000
 /* In a table with fewer keys, comparing the sums of cells saves no traffic. */
 #define CELLS_MIN_KEYS 8192
-/* How many more ids we store for a neighbor than our table could have
- * records. */
+/* We store as many ids of a neighbor as our table's current size could have
+ * records, plus this number. */
 #define SPARE_IDS 65536
 
 /* --- the records that a neighbor has --- */

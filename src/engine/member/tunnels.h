@@ -32,6 +32,8 @@ size_t tunnels_open(const struct tunnels *r);
  * router, possibly including its own, and returns their number. While no tunnel
  * is open, the last known addresses are used. */
 size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX]);
+/* Tells the tunnels' threads to end. Like tunnels_join and tunnels_free, it
+ * accepts NULL. */
 void tunnels_stop(struct tunnels *r);
 /* Waits for the tunnels' threads to end. Call tunnels_stop first. */
 void tunnels_join(struct tunnels *r);

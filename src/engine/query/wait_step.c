@@ -7,7 +7,7 @@
  * current. */
 #define FILES_ROUND_MS 1000
 /* The initial interval between the starts of two rounds. It doubles with each
- * round. */
+ * round, PACE_DOUBLINGS times. */
 #define PACE_FIRST_MS 125
 #define PACE_DOUBLINGS 5
 #define SPREAD_MS 50 /* The time that a write needs to reach 100 members. */

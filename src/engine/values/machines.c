@@ -57,8 +57,8 @@ static struct bytes find_record_by_key(struct bytes records, const char *key)
 	return (struct bytes){ 0 };
 }
 
-/* Finds out whether the machine with `key` is live; all machines if it is
- * NULL. */
+/* Lists the live members and the absent machines. Unless `key` is NULL, only
+ * the machine with that record key can be reported as absent. */
 static struct value_result take_census(const struct member *me, const char *key,
 				       enum census_depth depth,
 				       struct snapshot_cache *cache,

@@ -119,7 +119,6 @@ static void report_link_if_slow(struct hub *h, struct link *l, bool forwards)
 
 /* --- waiting for room in the links' outboxes --- */
 
-/* Tells whether the link's backlog is too long. */
 static bool is_link_full_locked(struct hub *h, struct link *l, bool forwards)
 	NEEDS(h->mu)
 {
