@@ -1,0 +1,189 @@
+/* Checks the single steps in the life of a file's content, and of a batch of
+ * small files. The caller holds content.mu. */
+#include "engine/files/file_batch.h"
+
+#include "invariant.h"
+
+#include <errno.h>
+#include <string.h>
+
+WRAP(catalog_await);
+WRAP(catalog_resume);
+WRAP(catalog_damaged);
+WRAP(catalog_failed);
+WRAP(catalog_drop_download);
+WRAP(label_set);
+WRAP(label_set_replaced);
+WRAP(label_pin);
+WRAP(label_save);
+WRAP(previous_note);
+WRAP(previous_forget);
+WRAP(file_batch_claim);
+WRAP(file_batch_use_list);
+WRAP(file_batch_settle);
+WRAP(file_batch_review);
+
+/* --- requests and failures --- */
+
+void __wrap_catalog_await(struct blob *b)
+{
+	__real_catalog_await(b);
+	INVARIANT(b->asked && b->pinned && b->awaited_ms != 0);
+}
+
+void __wrap_catalog_resume(struct content *c, struct blob *b)
+{
+	__real_catalog_resume(c, b);
+	INVARIANT(b == NULL || b->whole || (b->error == 0 && b->retry_ms == 0));
+}
+
+void __wrap_catalog_damaged(struct content *c, struct blob *b)
+{
+	__real_catalog_damaged(c, b);
+	INVARIANT(!b->whole && b->restart && b->examined_ms == 0);
+}
+
+void __wrap_catalog_failed(struct content *c, struct blob *b, int error)
+{
+	__real_catalog_failed(c, b, error);
+	INVARIANT(b->restart && b->error == error && b->retry_ms != 0);
+}
+
+/* The scheduler frees only a download that has ended and has no jobs. Deleting
+ * the partial file frees its quota, and also deletes the label. */
+void __wrap_catalog_drop_download(struct blob *b)
+{
+	INVARIANT(b->restart && b->jobs == 0);
+	if (b->discard && !b->whole) {
+		INVARIANT(b->charged == 0 && !b->label_saved);
+		INVARIANT(!b->on_disk || !blob_is_refused(b));
+	}
+	__real_catalog_drop_download(b);
+}
+
+/* --- a label that has changed no longer counts as saved --- */
+
+void __wrap_label_set(struct blob *b, const struct record *r)
+{
+	bool changes = label_version(b) != r->version;
+
+	__real_label_set(b, r);
+	INVARIANT(!changes || !b->label_saved);
+	INVARIANT(b->label == NULL ||
+		  b->release == (strstr(b->label,
+					" " FILE_PREFIX
+					"seedpeer.deploy.content.") != NULL));
+}
+
+void __wrap_label_set_replaced(struct blob *b, int64_t replaced_ms)
+{
+	bool changes = b->replaced_ms != replaced_ms;
+
+	__real_label_set_replaced(b, replaced_ms);
+	INVARIANT(b->replaced_ms == replaced_ms &&
+		  !(changes && b->label_saved));
+}
+
+void __wrap_label_pin(struct blob *b)
+{
+	bool changes = !b->pinned;
+
+	__real_label_pin(b);
+	INVARIANT(b->pinned && !(changes && b->label_saved));
+}
+
+void __wrap_label_save(const struct content *c, struct blob *b)
+{
+	int error = errno;
+
+	errno = 0;
+	__real_label_save(c, b);
+	INVARIANT(b->label_saved || b->label == NULL || !b->on_disk ||
+		  errno != 0);
+	errno = error;
+}
+
+/* --- an old version that leaves its key's list is marked as given up --- */
+
+void __wrap_previous_note(struct versions *v, struct blob *old)
+{
+	const struct blob *oldest = v->old[VERSIONS_MAX - 1];
+
+	__real_previous_note(v, old);
+	if (!old->whole)
+		return;
+	INVARIANT(oldest == NULL || oldest->given_up || old->given_up);
+	if (old->keys > 0)
+		INVARIANT(old->shared && v->old[0] == NULL);
+	else
+		INVARIANT(old->replaced_ms != 0 && v->partial == NULL);
+}
+
+void __wrap_previous_forget(struct content *c, const struct blob *b)
+{
+	bool was_listed =
+		previous_is_kept(c, b) && versions_at(c, b->slot)->partial != b;
+
+	__real_previous_forget(c, b);
+	INVARIANT(!previous_is_kept(c, b) && (b->given_up || !was_listed));
+}
+
+/* --- batches --- */
+
+/* Each file that joins a batch costs one credit. */
+struct batch_file *__wrap_file_batch_claim(struct content *c,
+					   struct file_batch *t, uint32_t most,
+					   struct extent *out) NEEDS(c->mu)
+{
+	unsigned credit = t->credit, end = t->end;
+	struct batch_file *file = __real_file_batch_claim(c, t, most, out);
+
+	INVARIANT(t->credit + (t->end - end) <= credit);
+	INVARIANT(file == NULL || (file->requests > 0 && !t->ending));
+	return file;
+}
+
+int __wrap_file_batch_use_list(struct content *c, struct blob *b,
+			       struct bytes list)
+{
+	uint64_t received = c->received + (b->download->listed ? 0 : list.n);
+	int error = __real_file_batch_use_list(c, b, list);
+
+	INVARIANT(error != 0 ||
+		  (b->download->listed && c->received == received));
+	return error;
+}
+
+/* A file with all pieces has no open request, and earns the batch credit. */
+void __wrap_file_batch_settle(struct content *c, struct file_batch *t)
+	NEEDS(c->mu)
+{
+	unsigned credit = t->credit;
+
+	for (unsigned i = t->first; i != t->end; i++) {
+		const struct batch_file *file = &t->files[i % BATCH_OPEN_MAX];
+		const struct blob *b = file->blob;
+
+		INVARIANT(file->requests == 0 || file->named);
+		if (b == NULL || b->restart ||
+		    b->download->pieces.verified < b->download->pieces.count)
+			continue;
+		INVARIANT(file->requests == 0);
+		credit = batching_credit(t->credit);
+	}
+	__real_file_batch_settle(c, t);
+	INVARIANT(t->credit >= credit);
+}
+
+/* Each batch that the review ends counts as one change of the source. */
+void __wrap_file_batch_review(struct content *c, int64_t now_ms)
+{
+	unsigned changes = c->batch_changes;
+
+	for (unsigned i = 0; i < c->batch_count; i++)
+		changes += !c->batches[i]->ending;
+	__real_file_batch_review(c, now_ms);
+	for (unsigned i = 0; i < c->batch_count; i++)
+		changes -= !c->batches[i]->ending;
+	INVARIANT(c->batch_changes == (c->missing > 0 ? changes : 0));
+}
