@@ -21,9 +21,9 @@ static void check_flags(const struct content *c, const struct blob *b)
 {
 	INVARIANT(b->on_disk ||
 		  !(b->whole || b->charged > 0 || b->label_saved));
-	INVARIANT(!b->suspect || b->whole);
-	INVARIANT(!b->discard || b->restart);
-	INVARIANT(!b->offered || c->room.dropping);
+	INVARIANT(!b->needs_verify || b->whole);
+	INVARIANT(!b->delete_partial || b->needs_cleanup);
+	INVARIANT(!b->evicting || c->room.dropping);
 	INVARIANT(b->batch == NULL || (b->jobs > 0 && c->batch_count > 0));
 	INVARIANT(b->download != NULL || b->jobs <= 1);
 	INVARIANT(b->drop_serial != UINT64_MAX || b->holds > 0);
@@ -35,7 +35,7 @@ static void check_flags(const struct content *c, const struct blob *b)
 	/* Current content is not marked as replaced, or for removal. */
 	INVARIANT(versions_at(c, b->slot)->current == b);
 	INVARIANT(b->drop_serial == 0 && !b->given_up);
-	INVARIANT(b->replaced_ms == 0 && b->awaits_ms == 0);
+	INVARIANT(b->replaced_ms == 0 && b->keep_until_ms == 0);
 }
 
 /* Checks the connections of a download, and returns their number. */
@@ -44,7 +44,7 @@ static unsigned check_connections(const struct blob *b)
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < SOURCES_MAX; i++) {
-		const struct draw *conn = b->download->draws[i];
+		const struct source_conn *conn = b->download->conns[i];
 
 		INVARIANT(conn != NULL ||
 			  b->download->pieces.offers[i] == NULL);
@@ -55,7 +55,7 @@ static unsigned check_connections(const struct blob *b)
 			  (conn->since_ms == 0 && !conn->leads));
 		INVARIANT(!conn->leads || conn->cost == COST_LAN);
 		if (b->batch != NULL)
-			INVARIANT(i == 0 && conn == b->batch->draw);
+			INVARIANT(i == 0 && conn == b->batch->conn);
 		else
 			INVARIANT(conn->since_ms == 0 || b->progress > 0);
 	}
@@ -72,13 +72,13 @@ static void check_download(const struct blob *b)
 	INVARIANT(b->on_disk && b->charged >= b->ref.size);
 	INVARIANT(b->jobs == connections || b->jobs == connections + 1);
 	INVARIANT(!d->indexing || connections > 0);
-	INVARIANT(!d->search.misled || d->no_base);
-	if (b->restart)
+	INVARIANT(!d->search.widen_at_once || d->no_base);
+	if (b->needs_cleanup)
 		return;
 	INVARIANT(!b->whole && d->list != NULL);
 	INVARIANT(b->jobs == connections ||
 		  d->pieces.verified == d->pieces.count);
-	if (d->listed || b->batch != NULL)
+	if (d->has_hashes || b->batch != NULL)
 		INVARIANT(d->pieces.size == b->ref.size);
 	else
 		INVARIANT(d->pieces.size == file_list_size(b->ref.size));
@@ -145,7 +145,7 @@ static void check_keys(const struct content *c, const struct totals *sum)
 		keys++;
 		part_keys += v->is_part;
 		INVARIANT(v->current->keys > 0);
-		INVARIANT(v->refusal == 0 || c->room.refuses);
+		INVARIANT(v->room_error == 0 || c->room.refuses);
 		check_replaced(v->partial, slot);
 		for (size_t i = 0; i < VERSIONS_MAX; i++) {
 			check_replaced(v->old[i], slot);
@@ -214,15 +214,15 @@ static void check_refusals(const struct content *c)
 
 		if (b == NULL)
 			continue;
-		bytes = blob_lacks_room(b) ? b->ref.size - b->charged : 0;
+		bytes = blob_needs_space(b) ? b->ref.size - b->charged : 0;
 		lacking += bytes;
-		refused += v->refusal != 0;
-		INVARIANT((b->refusal != 0) == (b->refused_keys == b->keys));
+		refused += v->room_error != 0;
+		INVARIANT((b->room_error != 0) == (b->refused_keys == b->keys));
 		if (!c->room.refuses || b->keys > b->part_keys ||
 		    !blob_is_wanted(b))
 			continue;
 		INVARIANT(b->counted && (b->automatic || !b->kept));
-		INVARIANT(v->refusal != 0 || c->room.admitted >= bytes);
+		INVARIANT(v->room_error != 0 || c->room.admitted >= bytes);
 	}
 	INVARIANT(counted == refused && c->room.refuses == (refused > 0));
 	INVARIANT(!c->room.refuses || c->room.admitted <= lacking);

@@ -55,9 +55,9 @@ enum search_step __wrap_search_next(struct search *s,
 		INVARIANT(f->connections + f->silent < SOURCES_MAX);
 	}
 	if (step == SEARCH_NEIGHBORS)
-		INVARIANT(s->queued == 0 && !s->company);
+		INVARIANT(s->queued == 0 && !s->source_seen);
 	if (step == SEARCH_MACHINES)
-		INVARIANT(s->queued == 0 && !s->misled);
+		INVARIANT(s->queued == 0 && !s->widen_at_once);
 	return step;
 }
 

@@ -40,23 +40,23 @@ void __wrap_catalog_resume(struct content *c, struct blob *b)
 void __wrap_catalog_damaged(struct content *c, struct blob *b)
 {
 	__real_catalog_damaged(c, b);
-	INVARIANT(!b->whole && b->restart && b->examined_ms == 0);
+	INVARIANT(!b->whole && b->needs_cleanup && b->examined_ms == 0);
 }
 
 void __wrap_catalog_failed(struct content *c, struct blob *b, int error)
 {
 	__real_catalog_failed(c, b, error);
-	INVARIANT(b->restart && b->error == error && b->retry_ms != 0);
+	INVARIANT(b->needs_cleanup && b->error == error && b->retry_ms != 0);
 }
 
 /* The scheduler frees only a download that has ended and has no jobs. Deleting
  * the partial file frees its quota, and also deletes the label. */
 void __wrap_catalog_drop_download(struct blob *b)
 {
-	INVARIANT(b->restart && b->jobs == 0);
-	if (b->discard && !b->whole) {
+	INVARIANT(b->needs_cleanup && b->jobs == 0);
+	if (b->delete_partial && !b->whole) {
 		INVARIANT(b->charged == 0 && !b->label_saved);
-		INVARIANT(!b->on_disk || !blob_is_refused(b));
+		INVARIANT(!b->on_disk || !blob_is_denied_room(b));
 	}
 	__real_catalog_drop_download(b);
 }
@@ -146,11 +146,12 @@ struct batch_file *__wrap_file_batch_claim(struct content *c,
 int __wrap_file_batch_use_list(struct content *c, struct blob *b,
 			       struct bytes list)
 {
-	uint64_t received = c->received + (b->download->listed ? 0 : list.n);
+	uint64_t received =
+		c->received + (b->download->has_hashes ? 0 : list.n);
 	int error = __real_file_batch_use_list(c, b, list);
 
 	INVARIANT(error != 0 ||
-		  (b->download->listed && c->received == received));
+		  (b->download->has_hashes && c->received == received));
 	return error;
 }
 
@@ -165,7 +166,7 @@ void __wrap_file_batch_settle(struct content *c, struct file_batch *t)
 		const struct blob *b = file->blob;
 
 		INVARIANT(file->requests == 0 || file->named);
-		if (b == NULL || b->restart ||
+		if (b == NULL || b->needs_cleanup ||
 		    b->download->pieces.verified < b->download->pieces.count)
 			continue;
 		INVARIANT(file->requests == 0);

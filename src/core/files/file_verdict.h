@@ -1,19 +1,20 @@
-/* Decides how a local request for the content of a file ends. Pure. */
+/* Decides the result status of a local upload or download. Does no I/O. */
 #ifndef CORE_FILE_VERDICT_H
 #define CORE_FILE_VERDICT_H
 
 #include "wire/message.h"
 
-/* Returns the status after an attempt to store or open content, by its errno.
- * EAGAIN, for content that is not whole yet, gives VALUE_UNCONFIRMED. */
+/* Maps the errno from storing or opening content to a status. EAGAIN, for
+ * content that is still incomplete, gives VALUE_UNCONFIRMED. */
 enum value_status file_judge(int error);
-/* Returns the status of a put, from that of writing its reference. A daemon
- * drops the content with the connection and then refuses the reference, but
- * the put may succeed if it is repeated. */
+/* Returns an upload's status, given the status of writing its record. After a
+ * reconnect, the daemon has dropped the content and refuses the record. That
+ * becomes VALUE_FAILED, because repeating the upload may succeed. */
 enum value_status file_judge_write(enum value_status status, bool reconnected);
-/* Moves the deadline if the reply reports progress, and returns whether the
- * client reads on. A reply with `more` has the status that applies once the
- * deadline has passed; with VALUE_OK, the daemon ends the wait itself. */
+/* Returns whether the client should wait for another reply after m, and extends
+ * *deadline_ms if m reports progress. An interim reply (m->more) carries the
+ * status to report at the deadline. If that is VALUE_OK, the deadline does not
+ * apply, because the daemon ends the wait. */
 bool file_keeps_waiting(const struct msg_value_reply *m, int64_t now_ms,
 			int64_t wait_ms, int64_t *deadline_ms);
 

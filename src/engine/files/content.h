@@ -1,9 +1,50 @@
-/* The content of files on a daemon with a journal (docs/files.md). It follows
- * the table of values, fetches what this machine keeps, serves other machines,
- * and removes what no record refers to.
+/* Stores and transfers the content of files on a daemon with a journal
+ * (docs/files.md, R29). A file's record in the table of values holds only a
+ * size and an ID. The ID is the digest of the *hash list*, which has one digest
+ * for each piece of the content. A *blob* is the content with one ID. A
+ * mirrored folder consists of an *index* file and *parts*, its large files.
  *
- * Any thread that holds no lock; content.mu is taken before node.mu. Where a
- * function accepts NULL, that stands for a daemon without a journal. */
+ * Normal course:
+ *   1. An upload (peer/cmd/files, client/file_client.c,
+ *      gateway/file_requests.c) stores and syncs the content in put.c, which
+ *      holds it until the record is written.
+ *   2. On each machine, catalog.c reads the record and counts the reference.
+ *   3. If the machine keeps the file, schedule.c gives it a turn, and
+ *      partial.c creates or resumes the partial file ID.part.
+ *   4. fetch.c connects to sources (candidates.c, source.c), where serve.c
+ *      answers. It gets the hash list, and then the pieces. pack.c and reuse.c
+ *      save bytes with a *base*, usually the file's previous version.
+ *   5. partial.c syncs the partial file, and renames it to ID.
+ * room.c and surplus.c deal with mirrored folders that do not fit.
+ *
+ * States of a blob:
+ *   named         A key refers to it, but no content is on the disk.
+ *   downloading   partial.c has charged its full size to the quota. Success
+ *                 and failure both set `needs_cleanup`; the scheduler then
+ *                 frees the download once no job uses it.
+ *   whole         partial.c or put.c has stored it. `needs_verify` has it
+ *                 read again, and damage makes it a download again.
+ *   unreferenced  No key or running write refers to it. previous.c may keep
+ *                 it as a base. Otherwise the scheduler removes it once the
+ *                 record that replaced it is synced.
+ *
+ * Threads: one scheduler; a pool thread for each connection to a source and
+ * each long job on the disk; and the threads of callers and of served
+ * connections. content.mu guards the catalog, and is taken before node.mu. Any
+ * thread that holds no lock may call the functions below. A NULL `struct
+ * content`, where it is accepted, means a daemon without a journal.
+ *
+ * Failures:
+ *   lost source   Received blocks stay; other sources supply the rest.
+ *   wrong piece   The connection ends, and the piece is fetched again.
+ *   no room       The blob reports FILE_NO_ROOM, and is tried again later.
+ *   failed sync   The partial file is deleted, and its quota is freed.
+ *   crash         The next start deletes unfinished uploads. A download
+ *                 hashes its partial file, and keeps the correct pieces.
+ *
+ * The files_*.c in tests/invariants check the counters and flags. In
+ * tests/system/files, begin with test_files.py, test_file_transfer.py,
+ * test_file_faults.py, test_file_sketches.py and test_folder_room.py. */
 #ifndef FILES_CONTENT_H
 #define FILES_CONTENT_H
 
@@ -13,111 +54,129 @@
 
 struct content_owner {
 	void *ctx;
-	/* Tells whether the records up to that serial are synced, and otherwise
-	 * asks for that. It must not block. */
+	/* Returns whether the records up to `serial` are synced to the disk,
+	 * and requests a sync if they are not. Must not block. */
 	bool (*sync)(void *ctx, uint64_t serial);
-	/* Reports that the state of some file has changed. Likewise. */
+	/* Called when the state of any file has changed. Must not block. */
 	void (*changed)(void *ctx);
 };
 
-/* Sets me->content, after the table is restored and before the member starts.
- * ERR_NOMEM; ERR_SYSTEM with errno. */
+/* Starts the file store and sets me->content. Call it after the table of values
+ * is restored and before the member starts. Fails with ERR_NOMEM, or with
+ * ERR_SYSTEM and errno. */
 enum err MUST_CHECK content_start(struct member *me,
 				  const struct content_owner *owner);
-/* Ends the threads, once the member has stopped and no caller is left. */
+/* Stops the file store's threads and frees it. The member must have stopped,
+ * and no other thread may still use the store. */
 void content_end(struct member *me);
-/* Reports that the record of a file has changed. Takes no lock. */
+/* Wakes the scheduler, for example after a file's record has changed. Takes no
+ * lock. */
 void content_wake(struct content *c);
 
-/* --- state --- */
+/* --- querying the state of files --- */
 
 struct content_info {
 	enum file_state state;
-	uint64_t held; /* bytes that are here */
-	/* Grows while the file arrives here or at a source, or waits behind one
-	 * that arrives. For unknown content, it counts all downloads. */
+	uint64_t held; /* bytes of the file that this machine has */
+	/* A progress counter. It grows while this machine or a source receives
+	 * the file, or while the file waits behind a running download. For
+	 * unknown content, it is the total of all downloads. */
 	uint64_t received;
-	int64_t stalled_ms; /* time without progress, while it is its turn */
-	int error;          /* for FILE_NO_ROOM; see content_error_text */
-	/* For a folder whose index is here: the bytes of that and the parts.
-	 * `held` is then the same share of the index. */
+	/* How long the download has made no progress, not counting the time
+	 * when it waited behind other files. */
+	int64_t stalled_ms;
+	int error; /* the errno that caused FILE_NO_ROOM */
+	/* For a mirrored folder whose index is stored here: the bytes present
+	 * and the total bytes, of index and parts together. `held` is then the
+	 * index's size scaled by their ratio. */
 	uint64_t folder_held, folder_size;
 	size_t parts_missing;
 };
 
 enum content_need {
+	/* Only report the file's state. */
 	CONTENT_LOOK,
-	CONTENT_ASK,  /* keep it, end a pause, and give it precedence */
-	CONTENT_AWAIT /* extend that precedence by a few seconds */
+	/* Keep the file, retry it at once, and raise its priority. */
+	CONTENT_ASK,
+	/* Keep the file, and raise its priority for a few more seconds. */
+	CONTENT_AWAIT
 };
 
-/* Returns the state of the content. It is FILE_UNKNOWN if no record refers to
- * it, and FILE_SKIPPED for NULL. An index includes its parts, unless the key is
- * empty or that of a part. */
+/* Returns the state of the content `r`: FILE_UNKNOWN if no record refers to it,
+ * and FILE_SKIPPED if c is NULL. The state of a folder's index covers the whole
+ * folder, unless `key` is empty or the key of a part. */
 struct content_info content_state(struct content *c, struct plain_text key,
 				  const struct file_ref *r,
 				  enum content_need need);
-/* Has surplus parts dropped if that makes room for a copy of so many bytes, and
- * returns whether to wait for that. The copy's file system is recognized by its
- * size, because overlays and subvolumes have devices of their own. Accepts
- * NULL.
- */
+/* Frees disk space for a copy of `bytes` bytes outside the store, by evicting
+ * parts of folders that do not fit. Returns true if the caller should wait for
+ * the eviction. disk_size identifies the copy's file system, because overlays
+ * and subvolumes have device numbers of their own. c may be NULL. */
 bool content_make_room(struct content *c, uint64_t bytes, uint64_t disk_size);
-/* Finds the content of a key's current record. Accepts NULL. */
+/* Sets *out to the content that `key` currently refers to. Returns false if
+ * there is none, or if c is NULL. */
 bool content_current(struct content *c, struct plain_text key,
 		     struct file_ref *out);
-/* Finds the last whole content that a key's current record has replaced. */
+/* Sets *out to the previous complete version of the file `key`. Returns false
+ * if this machine has none. */
 bool content_previous(struct content *c, struct plain_text key,
 		      struct file_ref *out);
-/* Tells whether all content that has lost its last reference to a record up to
- * that serial is off the disk, or is an old version of a key. A deleted release
- * may wait for its successor, and so counts only with `releases`. Accepts NULL.
- */
+/* Returns whether all content that the records up to `serial` have replaced or
+ * deleted is off the disk, apart from old versions that are kept on purpose.
+ * Deleted releases may wait for a successor, so they are checked only if
+ * `releases` is set. c may be NULL. */
 bool content_is_erased(struct content *c, uint64_t serial, bool releases);
-/* Returns EDQUOT or ENOSPC if not even the smallest file would fit after all
- * old versions and surplus parts were removed; otherwise 0. */
+/* Returns EDQUOT or ENOSPC if not even one byte would fit after evicting
+ * everything that can be evicted; otherwise 0. */
 int content_check_room(struct content *c);
 /* Explains an errno of this module, and names the setting involved. EDQUOT
  * stands for files_quota, and EMSGSIZE for max_file. */
 const char *content_error_text(int error);
-/* Adds the figures of `status`. Accepts NULL. */
+/* Adds the file store's metrics for `peer status`. c may be NULL. */
 void content_tell(struct content *c, struct figures *f);
 
-/* --- reading --- */
+/* --- reading stored content --- */
 
-/* Is called often during long work. Returns false to cancel it. */
+/* A callback that reports the bytes done so far in a long operation. It returns
+ * false to cancel the operation. */
 typedef bool content_progress(void *ctx, uint64_t done);
 
-/* Verifies the content, and returns a read-only descriptor at its start.
- * Returns -EAGAIN if it is not whole, or damaged and now being repaired;
- * -ECANCELED; or another negative errno. f may be NULL. */
+/* Verifies the content, and returns a read-only file descriptor at offset 0.
+ * Returns -EAGAIN if the content is incomplete or damaged (which starts a
+ * repair), -ECANCELED if the callback f cancels, or another negative errno. f
+ * may be NULL. */
 int content_open(struct content *c, const struct file_ref *r,
 		 content_progress *f, void *ctx);
 
-/* --- writing; these return 0 or an errno --- */
+/* --- storing new content; an int result is 0 or an errno --- */
 
 struct content_put;
 
-/* size: 0 if it is unknown. content_put_free is due in any case. */
+/* Begins to store `size` bytes; pass 0 if the size is unknown. Call
+ * content_put_free afterwards, even on failure. */
 int content_put_begin(struct content_put **out, struct content *c,
 		      uint64_t size);
 int content_put_write(struct content_put *p, const void *bytes, size_t n);
-/* Syncs the content, and holds it until content_put_free. */
+/* Syncs the content to the disk, sets *out to its reference, and protects it
+ * from removal until content_put_free. */
 int content_put_end(struct content_put *p, struct plain_text key,
 		    struct file_ref *out);
-/* Removes new content unless a record refers to it by now. Accepts NULL. */
+/* Frees the upload. Its content, if new, is removed unless a record refers to
+ * it by now. p may be NULL. */
 void content_put_free(struct content_put *p);
 
-/* Holds the content of the files among these records, so that they can be
- * written. If some is not whole here, it holds none, and returns false and that
- * key. Accepts NULL. */
+/* Protects the content that `records` refer to from removal, until
+ * content_release. If this machine lacks a complete copy of a file, it protects
+ * nothing, sets *missing to that file's key and returns false. c may be
+ * NULL. */
 bool content_hold(struct content *c, struct bytes records,
 		  struct plain_text *missing);
 void content_release(struct content *c, struct bytes records);
 
-/* Waits until a neighbor has synced the content. Returns false if none takes
- * it, if it is replaced, or after wait_ms without progress. `done` is the most
- * that a neighbor has; with `folder`, that includes the parts. */
+/* Waits until a neighbor has synced the content. Returns false if no neighbor
+ * fetches it, if it is replaced, or after wait_ms without progress. f gets the
+ * most bytes that any neighbor has; if `folder` is set, these include the
+ * folder's parts. */
 bool content_await_copy(struct content *c, const struct file_ref *r,
 			bool folder, int64_t wait_ms, struct waker *w,
 			content_progress *f, void *ctx);

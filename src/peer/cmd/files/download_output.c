@@ -12,7 +12,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-/* An ACL is a header and entries: a tag, rights and an ID, in little-endian. */
+/* The extended attribute with a file's ACL. It holds a header, and then entries
+ * of a tag, permissions and an ID, all little-endian. */
 #define ACL_NAME "system.posix_acl_access"
 #define ACL_MAX 65536
 #define ACL_HEAD 4
@@ -22,7 +23,8 @@
 #define ACL_TAG_NAMED_GROUP 8
 
 struct file_acl {
-	ssize_t size; /* -1: none could be read; 0: there is surely none */
+	/* In bytes; 0 if the file has no ACL, -1 if none was read. */
+	ssize_t size;
 	uint8_t bytes[ACL_MAX];
 };
 
@@ -31,9 +33,10 @@ static void read_acl(int fd, struct file_acl *acl)
 	acl->size = fgetxattr(fd, ACL_NAME, acl->bytes, ACL_MAX);
 }
 
-/* Returns the rights of an entry as the group bits of a mode; none if it is
- * missing. Only a named group has an ID. */
-static mode_t entry_rights(const struct file_acl *acl, uint8_t tag, gid_t id)
+/* Returns the permissions of the ACL entry with `tag` as the group bits of a
+ * mode, or 0 if there is no such entry. `id` selects a named group. */
+static mode_t acl_entry_rights(const struct file_acl *acl, uint8_t tag,
+			       gid_t id)
 {
 	uint32_t stored_id = htole32(id);
 
@@ -46,16 +49,19 @@ static mode_t entry_rights(const struct file_acl *acl, uint8_t tag, gid_t id)
 	return 0;
 }
 
-/* With an ACL, the group bits of a mode are only an upper limit. */
+/* Returns the effective permissions of the file's group. With an ACL, the
+ * mode's group bits are only a mask. */
 static mode_t group_rights(mode_t mode, const struct file_acl *acl)
 {
 	return mode &
-	       (acl->size == 0 ? S_IRWXG : entry_rights(acl, ACL_TAG_GROUP, 0));
+	       (acl->size == 0 ? S_IRWXG
+			       : acl_entry_rights(acl, ACL_TAG_GROUP, 0));
 }
 
-/* The file's group may also have an entry under its name. */
-static bool group_changes(int fd, mode_t mode, const struct file_acl *old,
-			  const struct file_acl *new)
+/* Returns whether the two ACLs give the file's group different permissions,
+ * including through an entry that names the group. */
+static bool group_rights_differ(int fd, mode_t mode, const struct file_acl *old,
+				const struct file_acl *new)
 {
 	struct stat st;
 	mode_t before = group_rights(mode, old),
@@ -63,13 +69,13 @@ static bool group_changes(int fd, mode_t mode, const struct file_acl *old,
 
 	if (fstat(fd, &st) != 0)
 		return true;
-	before |= entry_rights(old, ACL_TAG_NAMED_GROUP, st.st_gid);
-	after |= entry_rights(new, ACL_TAG_NAMED_GROUP, st.st_gid);
+	before |= acl_entry_rights(old, ACL_TAG_NAMED_GROUP, st.st_gid);
+	after |= acl_entry_rights(new, ACL_TAG_NAMED_GROUP, st.st_gid);
 	return (mode & after) != (mode & before);
 }
 
 /* Counts the entries that keep a named user or group from reading. */
-static size_t count_denials(const struct file_acl *acl)
+static size_t count_read_denials(const struct file_acl *acl)
 {
 	size_t n = 0;
 
@@ -81,9 +87,10 @@ static size_t count_denials(const struct file_acl *acl)
 	return n;
 }
 
-/* Stands in for an ACL that cannot be copied. A hook's user namespace cannot
- * name other users, but can inherit their entries from the folder. It sees all
- * of them under one ID. */
+/* The fallback if the old file's ACL cannot be copied: keeps the ACL inherited
+ * from the directory if that looks safe, and warns of a difference. A hook's
+ * user namespace cannot name other users, and sees them all under one ID, but
+ * can inherit their entries. */
 static void inherit_acl(int fd, mode_t mode, const struct file_acl *old,
 			int error)
 {
@@ -91,8 +98,8 @@ static void inherit_acl(int fd, mode_t mode, const struct file_acl *old,
 	struct file_acl new;
 
 	read_acl(fd, &new);
-	if (new.size <= 0 || group_changes(fd, mode, old, &new) ||
-	    count_denials(&new) < count_denials(old)) {
+	if (new.size <= 0 || group_rights_differ(fd, mode, old, &new) ||
+	    count_read_denials(&new) < count_read_denials(old)) {
 		(void)fremovexattr(fd, ACL_NAME);
 		mode = (mode & 0707) | rights;
 	}
@@ -107,7 +114,8 @@ static void inherit_acl(int fd, mode_t mode, const struct file_acl *old,
 		 strerror(error), new.size > 0 ? "that of its folder" : "none");
 }
 
-/* The former group may keep its rights as others, or by an entry of its own. */
+/* Warns if the new file could not keep `group`, unless that group still has its
+ * `rights` through the bits for others or through an ACL entry. */
 static void warn_of_lost_group(int fd, gid_t group, mode_t rights)
 {
 	struct file_acl acl;
@@ -117,8 +125,8 @@ static void warn_of_lost_group(int fd, gid_t group, mode_t rights)
 		return;
 	read_acl(fd, &acl);
 	rights &= ~(st.st_mode << 3);
-	rights &=
-		~(st.st_mode & entry_rights(&acl, ACL_TAG_NAMED_GROUP, group));
+	rights &= ~(st.st_mode &
+		    acl_entry_rights(&acl, ACL_TAG_NAMED_GROUP, group));
 	if (rights != 0)
 		complain("peer: warning: cannot keep the file's group, which "
 			 "loses its access; give that group to the file and to "
@@ -126,8 +134,9 @@ static void warn_of_lost_group(int fd, gid_t group, mode_t rights)
 			 "(chmod g+s)\n");
 }
 
-/* If the old file has no ACL, the folder's default ACL applies. */
-static void copy_access(int fd, const char *path, const struct stat *old)
+/* Gives fd the owner, mode and ACL of the old file at `path`, as far as
+ * possible. If the old file has no ACL, the directory's default ACL applies. */
+static void copy_permissions(int fd, const char *path, const struct stat *old)
 {
 	mode_t mode = old->st_mode & 0777;
 	struct file_acl acl;
@@ -147,13 +156,13 @@ static void copy_access(int fd, const char *path, const struct stat *old)
 }
 
 /* Creates the file, with the owner, mode and ACL of the one it replaces. */
-static int create(struct download_output *o, const struct stat *old)
+static int create_output_file(struct download_output *o, const struct stat *old)
 {
 	o->file.path = o->path;
 	if (!files_begin(&o->file, old != NULL ? 0600 : 0666))
 		return errno;
 	if (old != NULL)
-		copy_access(o->file.fd, o->path, old);
+		copy_permissions(o->file.fd, o->path, old);
 	return 0;
 }
 
@@ -180,9 +189,11 @@ int download_output_open(struct download_output *o, const char *path,
 	if (in_folder && lstat(o->path, &st) == 0)
 		return EEXIST;
 	if (in_folder || !exists)
-		return create(o, NULL);
+		return create_output_file(o, NULL);
 	if (S_ISREG(st.st_mode))
-		return realpath(path, o->path) != NULL ? create(o, &st) : errno;
+		return realpath(path, o->path) != NULL
+			       ? create_output_file(o, &st)
+			       : errno;
 	return (o->file.fd = open(path, O_WRONLY)) >= 0 ? 0 : errno;
 }
 

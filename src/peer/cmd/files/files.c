@@ -18,9 +18,7 @@
 
 #define TERMINAL_MAX (1 << 20)
 
-/* --- putting and getting --- */
-
-/* Returns a descriptor with the data of a put, or -1 with errno. */
+/* Returns a file descriptor with the data to upload, or -1 with errno set. */
 static int open_input(const struct options *o)
 {
 	int fd;
@@ -45,7 +43,7 @@ struct value_result upload_await_copy(struct file_call *f)
 }
 
 /* Warns of an upload that is probably a mistake on the command line. */
-static void warn_of_input(const struct options *o, uint64_t size)
+static void warn_of_mistaken_upload(const struct options *o, uint64_t size)
 {
 	struct buf text = { 0 };
 	struct stat named, input;
@@ -77,8 +75,9 @@ struct value_result upload(struct file_call *f, const struct options *o,
 				     o->file != NULL ? o->file : "the value",
 				     strerror(errno));
 	meter_begin(f, o);
+	/* A progress line would erase what the user is typing. */
 	if (isatty(fd))
-		f->progress = NULL; /* it would erase what is being typed */
+		f->progress = NULL;
 	r = file_put(f, fd, o->confirm ? stamps : NULL);
 	files_close(fd);
 	meter_erase();
@@ -87,12 +86,13 @@ struct value_result upload(struct file_call *f, const struct options *o,
 				  "%.250s; use upload --mirror FOLDER NAME",
 				  r.reason);
 	if (r.status == VALUE_OK && o->file_name != NULL)
-		warn_of_input(o, f->ref.size);
+		warn_of_mistaken_upload(o, f->ref.size);
 	return r;
 }
 
-/* Shows the content like a value, with escapes. Returns 0 or an errno. */
-static int show_content(int content, int terminal)
+/* Prints the content on a terminal, with control characters escaped. Returns 0
+ * or an errno. */
+static int print_to_terminal(int content, int terminal)
 {
 	struct buf data = { 0 }, text = { 0 };
 	enum err e = files_read_all(content, TERMINAL_MAX, &data);
@@ -111,7 +111,7 @@ static int show_content(int content, int terminal)
 	return error;
 }
 
-static void warn_of_index(int content)
+static void warn_if_folder_index(int content)
 {
 	uint8_t head[MIRROR_HEAD_MAX] = { 0 };
 
@@ -121,7 +121,7 @@ static void warn_of_index(int content)
 			 "use download --mirror NAME FOLDER\n");
 }
 
-static const char *explain_output(const char *path, int error)
+static const char *output_error_text(const char *path, int error)
 {
 	if (error == EEXIST)
 		return "it exists; to replace it, give it as PATH";
@@ -143,16 +143,16 @@ int download(struct file_call *f, const struct options *o,
 	if (error == 0)
 		*r = file_fetch(f, &content);
 	if (content >= 0)
-		error = isatty(fd) ? show_content(content, fd)
+		error = isatty(fd) ? print_to_terminal(content, fd)
 				   : file_copy(f, content, fd);
 	if (!download_output_close(&out, content >= 0 && error == 0))
 		error = errno;
 	meter_erase();
-	warn_of_index(content);
+	warn_if_folder_index(content);
 	files_close(content);
 	if (error == 0)
 		return EXIT_DONE;
 	*r = value_failure(VALUE_FAILED, "cannot write to %.150s: %s", out.path,
-			   explain_output(out.path, error));
+			   output_error_text(out.path, error));
 	return error == EEXIST ? EXIT_FAILED : EXIT_OUTPUT;
 }

@@ -15,8 +15,8 @@ static bool is_in_home(const char *path)
 	       fnmatch("/root", path, FNM_LEADING_DIR) == 0;
 }
 
-/* The sandbox covers the homes with a read-only tmpfs, so the last visible
- * folder of the path tells. */
+/* systemd covers home directories with a read-only tmpfs, so this checks the
+ * file system of the path's deepest visible directory. */
 bool is_in_hidden_home(const char *path)
 {
 	char copy[PATH_MAX];

@@ -7,9 +7,11 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define QUIET_MS 500 /* a shorter command shows no progress */
+/* No progress is shown until the command has run this long. */
+#define QUIET_MS 500
 #define RATE_MS 2000 /* the rate is averaged over about this time */
-#define STEP_MS 100  /* between the lines of a pass */
+/* Minimum time between updates of a folder's progress line. */
+#define STEP_MS 100
 
 struct size_text size_text(uint64_t bytes)
 {
@@ -37,7 +39,8 @@ static struct {
 	bool shown;
 } meter;
 
-static void measure(int stage, uint64_t done, uint64_t total, int64_t now_ms)
+static void update_transfer_rate(int stage, uint64_t done, uint64_t total,
+				 int64_t now_ms)
 {
 	uint64_t old_ms =
 		(uint64_t)MIN(meter.last_ms - meter.stage_ms, RATE_MS);
@@ -56,13 +59,13 @@ static void measure(int stage, uint64_t done, uint64_t total, int64_t now_ms)
 	meter.last_ms = now_ms;
 }
 
-static void show(int stage, uint64_t done, uint64_t total)
+static void draw_progress_line(int stage, uint64_t done, uint64_t total)
 {
 	static const char *const verbs[] = { "reading", "copying",
 					     "transferring" };
 	struct buf line = { 0 };
 
-	measure(stage, done, total, clock_ms());
+	update_transfer_rate(stage, done, total, clock_ms());
 	if (meter.last_ms < meter.began_ms + QUIET_MS)
 		return;
 	buf_fmt(&line, "%s %s", verbs[stage], size_text(done).s);
@@ -83,13 +86,13 @@ void meter_advance(struct meter_pass *p, uint64_t bytes)
 {
 	p->done += bytes;
 	if (clock_ms() >= meter.last_ms + STEP_MS)
-		show(p->stage, p->done, p->total);
+		draw_progress_line(p->stage, p->done, p->total);
 }
 
 static int show_progress(void *pass, int stage, uint64_t done, uint64_t total)
 {
 	if (pass == NULL) {
-		show(stage, done, total);
+		draw_progress_line(stage, done, total);
 	} else {
 		struct meter_pass so_far = *(struct meter_pass *)pass;
 

@@ -5,23 +5,25 @@
 #include "engine/client/file_client.h"
 #include "io/settings/options.h"
 
-enum { METER_READING = 0 }; /* a stage before those of a file_call */
+/* The stage of scanning a folder, before FILE_COPYING and FILE_TRANSFERRING. */
+enum { METER_READING = 0 };
 
 struct size_text {
 	char s[32];
 };
 
-/* One pass over the files of a folder. While it is the `ctx` of a call, the
- * line adds the progress of that call to it. */
+/* The progress of one pass over a folder's files. While file_call.ctx points to
+ * it, the progress line shows `done` plus the bytes of the current file. */
 struct meter_pass {
 	int stage;
-	uint64_t done, total; /* the total is 0 if it is unknown */
+	uint64_t done, total; /* in bytes; total is 0 if it is unknown */
 };
 
 struct size_text size_text(uint64_t bytes);
 int size_percent(uint64_t done, uint64_t total);
 
-/* Sets up the call from the options, so that it shows its progress. */
+/* Initializes the call f from the options, and makes it show a progress
+ * line. */
 void meter_begin(struct file_call *f, const struct options *o);
 void meter_advance(struct meter_pass *p, uint64_t bytes);
 void meter_erase(void);

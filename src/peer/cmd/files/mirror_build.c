@@ -14,28 +14,31 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DIRENT_BYTES 32 /* a generous size of an entry without its name */
+/* A generous estimate of a directory entry's size, without its name. */
+#define DIRENT_BYTES 32
 
 struct build_walk {
 	struct mirror_build *build;
 	struct mirror_index rest;
-	bool repairs; /* the version is the installed one */
+	bool repairs; /* the installed version is being repaired in place */
 	struct meter_pass pass;
-	bool has_strays; /* of another user, which could not be removed */
+	/* Files that another user has added could not be removed. */
+	bool has_strays;
 };
 
-/* --- comparing --- */
+/* --- comparing existing files with the index --- */
 
-/* A part that is synced has this fraction of a second in its time. An edit
- * changes that, so unchanged parts need not be read at each run. */
-static long seal_of(const struct file_ref *r)
+/* Returns the nanoseconds that a synced copy of r gets in its mtime, as a
+ * *seal*. Editing the file changes them, so sealed files need not be hashed at
+ * each download. */
+static long mtime_seal_ns(const struct file_ref *r)
 {
 	const uint8_t *b = r->id.b;
 
 	return 1 + (b[0] << 21 | b[1] << 13 | b[2] << 5 | b[3] >> 3);
 }
 
-static bool has_data(int fd, const uint8_t *data, size_t n)
+static bool file_content_equals(int fd, const uint8_t *data, size_t n)
 {
 	static uint8_t chunk[65536];
 
@@ -48,7 +51,7 @@ static bool has_data(int fd, const uint8_t *data, size_t n)
 	return true;
 }
 
-static int create_incoming(int versions)
+static int create_temp_file(int versions)
 {
 	return openat(versions, MIRROR_INCOMING,
 		      O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
@@ -57,14 +60,14 @@ static int create_incoming(int versions)
 
 /* Returns whether a new file would have this mode. A default ACL or a mount
  * option can override MIRROR_FILE_MODE, so only a trial tells. */
-static bool is_original_mode(struct mirror_build *b, mode_t mode)
+static bool is_new_file_mode(struct mirror_build *b, mode_t mode)
 {
 	struct stat st;
 	int fd;
 
 	if (mode == (S_IFREG | MIRROR_FILE_MODE))
 		return true;
-	if (b->file_mode == 0 && (fd = create_incoming(b->versions)) >= 0) {
+	if (b->file_mode == 0 && (fd = create_temp_file(b->versions)) >= 0) {
 		b->file_mode = fstat(fd, &st) == 0 ? st.st_mode : 0;
 		files_close(fd);
 		(void)unlinkat(b->versions, MIRROR_INCOMING, 0);
@@ -72,37 +75,41 @@ static bool is_original_mode(struct mirror_build *b, mode_t mode)
 	return mode == b->file_mode;
 }
 
-/* The folder may be -1. */
-static bool has_file(struct mirror_build *b, int folder,
-		     const struct mirror_entry *e)
+/* Returns whether the directory `folder` has the file e with the right content
+ * and mode. Returns false if `folder` is -1. */
+static bool has_matching_file(struct mirror_build *b, int folder,
+			      const struct mirror_entry *e)
 {
 	int fd = folder >= 0 ? openat(folder, e->name, TREE_READ) : -1;
 	struct file_ref ref = e->ref;
 	struct stat st;
 	bool same = fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) &&
 		    (uint64_t)st.st_size == ref.size &&
-		    is_original_mode(b, st.st_mode);
+		    is_new_file_mode(b, st.st_mode);
 
 	if (same && e->type == MIRROR_SMALL)
-		same = has_data(fd, e->data, (size_t)ref.size);
-	else if (same && st.st_mtim.tv_nsec != seal_of(&ref))
+		same = file_content_equals(fd, e->data, (size_t)ref.size);
+	else if (same && st.st_mtim.tv_nsec != mtime_seal_ns(&ref))
 		same = mirror_identify(fd, &ref, NULL) &&
 		       digest_equal(ref.id, e->ref.id);
 	files_close(fd);
 	return same;
 }
 
-/* --- room --- */
+/* --- checking for disk space --- */
 
 struct build_needs {
 	struct mirror_build *build;
 	struct mirror_index rest;
 	uint64_t block;
-	uint64_t content, bytes, inodes; /* `content` includes existing files */
+	/* The total size of the version's files; and the disk bytes and inodes
+	 * that are still needed. */
+	uint64_t content, bytes, inodes;
 };
 
-/* Adds up the entries that neither folder has, and closes both. */
-static void count(struct build_needs *n, int to, int old)
+/* Adds to n the space for entries that are in neither of the directories `to`
+ * and `old`. Closes both file descriptors. */
+static void sum_needed_space(struct build_needs *n, int to, int old)
 {
 	struct mirror_entry e;
 
@@ -114,9 +121,10 @@ static void count(struct build_needs *n, int to, int old)
 		n->bytes += to < 0 ? DIRENT_BYTES + strlen(e.name) : 0;
 		n->content += e.ref.size;
 		if (e.type == MIRROR_FOLDER) {
-			count(n, tree_open(to, e.name), tree_open(old, e.name));
-		} else if (!has_file(n->build, to, &e) &&
-			   !has_file(n->build, old, &e)) {
+			sum_needed_space(n, tree_open(to, e.name),
+					 tree_open(old, e.name));
+		} else if (!has_matching_file(n->build, to, &e) &&
+			   !has_matching_file(n->build, old, &e)) {
 			n->bytes += howmany(e.ref.size, n->block) * n->block;
 			n->inodes++;
 		}
@@ -125,8 +133,9 @@ static void count(struct build_needs *n, int to, int old)
 	files_close(old);
 }
 
-/* Some file systems report no totals, because they have no such limit. */
-static bool fits(uint64_t needed, uint64_t free, uint64_t total)
+/* Returns whether `needed` leaves a tenth of `free`. A `total` of 0 means that
+ * the file system has no such limit. */
+static bool fits_with_reserve(uint64_t needed, uint64_t free, uint64_t total)
 {
 	return total == 0 || needed <= free - free / 10;
 }
@@ -138,15 +147,16 @@ static uint64_t free_bytes(const struct statvfs *disk)
 
 static bool bytes_fit(const struct build_needs *n, const struct statvfs *disk)
 {
-	return fits(n->bytes, free_bytes(disk), disk->f_blocks);
+	return fits_with_reserve(n->bytes, free_bytes(disk), disk->f_blocks);
 }
 
 static bool inodes_fit(const struct build_needs *n, const struct statvfs *disk)
 {
-	return fits(n->inodes, disk->f_favail, disk->f_files);
+	return fits_with_reserve(n->inodes, disk->f_favail, disk->f_files);
 }
 
-static bool check_needs(const struct build_needs *n, const struct statvfs *disk)
+static bool check_disk_space(const struct build_needs *n,
+			     const struct statvfs *disk)
 {
 	struct buf *why = &n->build->why;
 
@@ -165,37 +175,41 @@ static bool check_needs(const struct build_needs *n, const struct statvfs *disk)
 	return false;
 }
 
-/* Returns whether the version leaves a tenth of the free room. It compares
- * files only if a whole copy would not. copied: bytes in unfinished copies. */
-static bool has_room(struct mirror_build *b, uint64_t copied, uint64_t *content)
+/* Returns whether the new version leaves a tenth of the free space, and sets
+ * *content to its size. Looks for reusable files only if a full copy would not
+ * fit. `copied` is the bytes already in unfinished copies. */
+static bool version_fits_disk(struct mirror_build *b, uint64_t copied,
+			      uint64_t *content)
 {
 	struct build_needs none = { b, .rest = b->index }, n;
 	struct statvfs disk;
 
 	if (fstatvfs(b->versions, &disk) != 0)
 		return false;
-	none.block = MIN(MAX(disk.f_frsize, 512), 4096); /* ZFS reports 128K */
+	/* Limit the block size, because ZFS reports 128 KiB. */
+	none.block = MIN(MAX(disk.f_frsize, 512), 4096);
 	n = none;
-	count(&n, -1, -1);
+	sum_needed_space(&n, -1, -1);
 	*content = n.content;
 	if (bytes_fit(&n, &disk) && inodes_fit(&n, &disk))
 		return true;
 	n = none;
-	count(&n, tree_open(b->versions, b->new),
-	      tree_open(b->versions, b->old));
+	sum_needed_space(&n, tree_open(b->versions, b->new),
+			 tree_open(b->versions, b->old));
 	n.bytes -= MIN(n.bytes, copied);
 	if (!bytes_fit(&n, &disk)) {
 		file_make_room(b->call, &disk, n.bytes + n.bytes / 9);
 		if (fstatvfs(b->versions, &disk) != 0)
 			return false;
 	}
-	return check_needs(&n, &disk);
+	return check_disk_space(&n, &disk);
 }
 
-/* --- writing --- */
+/* --- writing the new version --- */
 
-/* Opens a folder, after making it in place of anything else. */
-static int place_folder(int parent, const char *name)
+/* Opens the directory `name`. Creates it if necessary, and deletes any file or
+ * link of that name. Returns -1 on error. */
+static int open_or_make_folder(int parent, const char *name)
 {
 	int fd = tree_open(parent, name);
 
@@ -206,9 +220,11 @@ static int place_folder(int parent, const char *name)
 	return tree_open(parent, name);
 }
 
-/* Makes a file later than the one that it replaces, if there is one. Caches
- * compare whole seconds; the fraction stays, because it may be a seal. */
-static bool postdate(int folder, const char *name, const struct stat *replaced)
+/* Gives a file a later mtime than `replaced` (which may be NULL), in whole
+ * seconds, because caches compare those. The nanoseconds stay, because they may
+ * mark the file as verified. */
+static bool ensure_newer_mtime(int folder, const char *name,
+			       const struct stat *replaced)
 {
 	struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
 	time_t now = time(NULL);
@@ -225,12 +241,13 @@ static bool postdate(int folder, const char *name, const struct stat *replaced)
 	return utimensat(folder, name, times, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* Makes a sealed copy of the part as MIRROR_INCOMING. */
-static bool write_part(struct build_walk *w, const struct file_ref *ref)
+/* Copies the content `ref` from the daemon to MIRROR_INCOMING, with the mtime
+ * that marks it as verified. */
+static bool write_large_file(struct build_walk *w, const struct file_ref *ref)
 {
 	struct timespec times[2] = { { .tv_nsec = UTIME_OMIT },
 				     { .tv_sec = time(NULL),
-				       .tv_nsec = seal_of(ref) } };
+				       .tv_nsec = mtime_seal_ns(ref) } };
 	struct mirror_build *b = w->build;
 	char name[DIGEST_HEX + 1];
 	int content, copies;
@@ -242,7 +259,7 @@ static bool write_part(struct build_walk *w, const struct file_ref *ref)
 	if (content < 0)
 		return false;
 	digest_format(&ref->id, name);
-	copies = place_folder(b->versions, MIRROR_COPIES);
+	copies = open_or_make_folder(b->versions, MIRROR_COPIES);
 	good = copies >= 0 &&
 	       mirror_copy(copies, name, content, ref->size, w->pass) &&
 	       utimensat(copies, name, times, AT_SYMLINK_NOFOLLOW) == 0 &&
@@ -252,9 +269,9 @@ static bool write_part(struct build_walk *w, const struct file_ref *ref)
 	return good;
 }
 
-static bool write_small(struct build_walk *w, const struct mirror_entry *e)
+static bool write_small_file(struct build_walk *w, const struct mirror_entry *e)
 {
-	int fd = create_incoming(w->build->versions);
+	int fd = create_temp_file(w->build->versions);
 	bool good;
 
 	if (fd < 0)
@@ -270,13 +287,13 @@ static bool write_file(struct build_walk *w, int to,
 		       const struct stat *replaced)
 {
 	int versions = w->build->versions;
-	bool good = e->type == MIRROR_PART ? write_part(w, &e->ref)
-					   : write_small(w, e);
+	bool good = e->type == MIRROR_PART ? write_large_file(w, &e->ref)
+					   : write_small_file(w, e);
 
 	if (!good)
 		return false;
-	/* Some mounts cannot set times. */
-	(void)postdate(versions, MIRROR_INCOMING, replaced);
+	/* Ignore a failure, because some mounts cannot set file times. */
+	(void)ensure_newer_mtime(versions, MIRROR_INCOMING, replaced);
 	good = renameat(versions, MIRROR_INCOMING, to, e->name) == 0;
 	if (!good && errno == EISDIR)
 		good = tree_erase(to, e->name) &&
@@ -284,25 +301,29 @@ static bool write_file(struct build_walk *w, int to,
 	return good && (!w->repairs || files_sync(to));
 }
 
-static bool place_file(struct build_walk *w, int to, int old,
-		       const struct mirror_entry *e)
+static bool link_or_write_file(struct build_walk *w, int to, int old,
+			       const struct mirror_entry *e)
 {
 	int installed = w->repairs ? to : old;
 	struct stat st, *replaced = NULL;
 
 	if (fstatat(installed, e->name, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		replaced = &st;
-	if (has_file(w->build, to, e) && postdate(to, e->name, replaced))
+	if (has_matching_file(w->build, to, e) &&
+	    ensure_newer_mtime(to, e->name, replaced))
 		return true;
-	if (has_file(w->build, old, e) && tree_erase(to, e->name) &&
+	if (has_matching_file(w->build, old, e) && tree_erase(to, e->name) &&
 	    linkat(old, e->name, to, e->name, 0) == 0)
 		return true;
 	return write_file(w, to, e, replaced);
 }
 
-/* Another user's cache must not block the return to its version. In the draft,
- * the entry may belong to another version, so it must go. */
-static bool erase_stray(struct build_walk *w, int folder, const char *name)
+/* Deletes an entry that the index does not list. A permission error is
+ * tolerated in an existing version, so that another user's cache cannot block a
+ * rollback. In the draft it is fatal, because the entry may belong to another
+ * version. */
+static bool delete_unlisted_entry(struct build_walk *w, int folder,
+				  const char *name)
 {
 	if (tree_erase(folder, name))
 		return true;
@@ -312,27 +333,30 @@ static bool erase_stray(struct build_walk *w, int folder, const char *name)
 	return strcmp(w->build->new, MIRROR_DRAFT) != 0;
 }
 
-/* Removes the listed entries that precede this one of the index. */
-static bool erase_strays(struct build_walk *w, int folder,
-			 const struct buf *names, size_t *next,
-			 const struct mirror_entry *e)
+/* Deletes the directory entries in `names`, from *next on, that sort before the
+ * index entry e and so are not in the index. */
+static bool delete_unlisted_entries(struct build_walk *w, int folder,
+				    const struct buf *names, size_t *next,
+				    const struct mirror_entry *e)
 {
 	for (const char *n; (n = tree_name_at(names, *next)) != NULL; ++*next) {
 		int order = e->type == MIRROR_END ? -1 : strcmp(n, e->name);
 
 		if (order > 0)
 			break;
-		if (order < 0 && !erase_stray(w, folder, n))
+		if (order < 0 && !delete_unlisted_entry(w, folder, n))
 			return false;
 	}
 	return true;
 }
 
-/* Fills a folder, and closes `old`, which is the installed version's or -1. */
-static bool fill(struct build_walk *w, int parent, const char *name, int old)
+/* Builds the directory `name` from the index, recursively. Closes `old`, the
+ * matching directory of the installed version, which may be -1. */
+static bool build_directory(struct build_walk *w, int parent, const char *name,
+			    int old)
 {
 	struct buf names = { 0 }, *path = &w->build->path;
-	int to = place_folder(parent, name);
+	int to = open_or_make_folder(parent, name);
 	bool good = to >= 0 && (w->repairs || tree_list(to, &names));
 	size_t length = path->len, next = 0;
 
@@ -340,13 +364,14 @@ static bool fill(struct build_walk *w, int parent, const char *name, int old)
 		path->len = length;
 		errno = EIO;
 		good = mirror_next(&w->rest, &e) &&
-		       erase_strays(w, to, &names, &next, &e);
+		       delete_unlisted_entries(w, to, &names, &next, &e);
 		if (!good || e.type == MIRROR_END)
 			break;
 		buf_fmt(path, "/%s", e.name);
 		good = e.type == MIRROR_FOLDER
-			       ? fill(w, to, e.name, tree_open(old, e.name))
-			       : place_file(w, to, old, &e);
+			       ? build_directory(w, to, e.name,
+						 tree_open(old, e.name))
+			       : link_or_write_file(w, to, old, &e);
 		if (good)
 			meter_advance(&w->pass, e.ref.size);
 	}
@@ -364,9 +389,9 @@ bool mirror_build(struct mirror_build *b)
 	bool good;
 
 	b->call->ctx = &w.pass;
-	good = has_room(b, copied, &w.pass.total) &&
-	       fill(&w, b->versions, b->new,
-		    w.repairs ? -1 : tree_open(b->versions, b->old));
+	good = version_fits_disk(b, copied, &w.pass.total) &&
+	       build_directory(&w, b->versions, b->new,
+			       w.repairs ? -1 : tree_open(b->versions, b->old));
 	b->call->ctx = NULL;
 	if (good && w.has_strays) {
 		meter_erase();

@@ -1,27 +1,34 @@
-/* Writes the tree of an index, with hard links to the unchanged files of the
- * installed version. The same walk resumes a build, and repairs a version. It
- * follows no link. */
+/* Writes the directory tree that a folder's index describes, with hard links to
+ * the unchanged files of the installed version. The same walk resumes a build,
+ * and repairs a version. It follows no symbolic link. */
 #ifndef PEER_CMD_MIRROR_BUILD_H
 #define PEER_CMD_MIRROR_BUILD_H
 
 #include "peer/cmd/files/meter.h"
 #include "wire/mirror_index.h"
 
-/* Names beside the versions. */
-#define MIRROR_INCOMING "incoming" /* a temporary file or link */
-#define MIRROR_DRAFT "draft"       /* unfinished; any version continues it */
+/* Reserved names in the directory that holds a folder's versions. */
+/* A temporary file or link, before it is renamed into place. */
+#define MIRROR_INCOMING "incoming"
+/* The directory of an unfinished build, which any later version continues. */
+#define MIRROR_DRAFT "draft"
 
 struct mirror_build {
 	struct file_call *call;
-	struct mirror_index index; /* must be valid */
-	int versions;              /* the folder that has them */
-	const char *old, *new;     /* their names; `old` may be empty */
-	unsigned file_mode;        /* of a new file there; 0 until needed */
+	/* The index to build; it must have passed mirror_check. */
+	struct mirror_index index;
+	int versions; /* file descriptor of the directory with all versions */
+	/* Directory names of the installed version ("" if none) and the new
+	 * one. */
+	const char *old, *new;
+	/* The mode that new files really get; 0 until probed. */
+	unsigned file_mode;
 
-	/* After a failure, either `result` is the daemon's, or errno is set. */
+	/* The daemon's error after a failed build. If it is VALUE_OK, the
+	 * failure was local, and errno is set. */
 	struct value_result result;
-	struct buf path; /* of the entry, with a leading slash */
-	struct buf why;  /* empty if errno says it all */
+	struct buf path; /* path of the current entry, with a leading slash */
+	struct buf why;  /* explains a failure; empty if errno is enough */
 };
 
 /* Builds the new version, if it fits the disk. The caller syncs it. */

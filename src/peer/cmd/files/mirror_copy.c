@@ -9,13 +9,13 @@
 #include <unistd.h>
 
 #define CHUNK_BYTES 65536
-/* A copy is synced before it grows past each multiple of this, so a power cut
- * can damage only its last segment. Another size needs another MIRROR_COPIES.
- */
+/* A copy is synced before it grows past each multiple of this size, so a power
+ * cut can damage only its last segment. If you change it, rename MIRROR_COPIES,
+ * so that older copies are not resumed. */
 #define SEGMENT_BYTES (16 << 20)
 
 /* Opens a copy for writing, although it has its final, read-only mode. */
-static int reopen(int copies, const char *name)
+static int reopen_for_writing(int copies, const char *name)
 {
 	int reader = openat(copies, name, TREE_READ), fd = -1;
 	struct stat st;
@@ -23,7 +23,7 @@ static int reopen(int copies, const char *name)
 	if (reader < 0)
 		return -1;
 	if (fstat(reader, &st) == 0) {
-		/* Some mounts have fixed modes. */
+		/* Ignore a failure of fchmod: some mounts have fixed modes. */
 		(void)fchmod(reader, st.st_mode | S_IWUSR);
 		fd = openat(copies, name, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
 		(void)fchmod(reader, st.st_mode & ~(mode_t)S_IWUSR);
@@ -32,9 +32,9 @@ static int reopen(int copies, const char *name)
 	return fd;
 }
 
-static int open_copy(int copies, const char *name)
+static int open_or_create_copy(int copies, const char *name)
 {
-	int fd = reopen(copies, name);
+	int fd = reopen_for_writing(copies, name);
 
 	if (fd >= 0 || !tree_erase(copies, name))
 		return fd;
@@ -44,18 +44,20 @@ static int open_copy(int copies, const char *name)
 
 static bool read_chunk(int fd, char *chunk, size_t n, off_t at)
 {
-	errno = EIO; /* for a short read */
+	errno = EIO; /* reported after a short read, which sets no errno */
 	return pread(fd, chunk, n, at) == (ssize_t)n;
 }
 
-/* Returns the length of the whole chunks that need not be written again. */
-static off_t intact_length(int fd, int content, off_t size)
+/* Returns the offset at which to resume the copy fd, by comparing its last
+ * segment with the original, `content`. */
+static off_t find_resume_offset(int fd, int content, off_t size)
 {
 	static char found[CHUNK_BYTES], wanted[CHUNK_BYTES];
 	off_t end = lseek(fd, 0, SEEK_END);
 	off_t at = (MIN(end, size) - 1) / SEGMENT_BYTES * SEGMENT_BYTES;
 
-	/* The cache may have pages that the disk has failed to write. */
+	/* Drop cached pages, which may hold data that the disk failed to
+	 * write. */
 	(void)posix_fadvise(fd, at, 0, POSIX_FADV_DONTNEED);
 	while (read_chunk(fd, found, CHUNK_BYTES, at) &&
 	       read_chunk(content, wanted, CHUNK_BYTES, at) &&
@@ -64,10 +66,11 @@ static off_t intact_length(int fd, int content, off_t size)
 	return at;
 }
 
-static bool copy_rest(int fd, int content, off_t size, struct meter_pass *pass)
+static bool copy_remaining_bytes(int fd, int content, off_t size,
+				 struct meter_pass *pass)
 {
 	static char chunk[CHUNK_BYTES];
-	off_t at = intact_length(fd, content, size);
+	off_t at = find_resume_offset(fd, content, size);
 
 	if (lseek(fd, at, SEEK_SET) != at)
 		return false;
@@ -88,8 +91,9 @@ static bool copy_rest(int fd, int content, off_t size, struct meter_pass *pass)
 bool mirror_copy(int copies, const char *name, int content, uint64_t size,
 		 struct meter_pass pass)
 {
-	int fd = open_copy(copies, name);
-	bool good = fd >= 0 && copy_rest(fd, content, (off_t)size, &pass);
+	int fd = open_or_create_copy(copies, name);
+	bool good = fd >= 0 &&
+		    copy_remaining_bytes(fd, content, (off_t)size, &pass);
 
 	files_close(fd);
 	return good;

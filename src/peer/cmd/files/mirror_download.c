@@ -1,5 +1,6 @@
-/* Has a version built in FOLDER/.seedpeer-mirror/ID, and then points the link
- * FOLDER/current at it. It changes nothing else in FOLDER. */
+/* Builds a version of a mirrored folder in FOLDER/.seedpeer-mirror/ID, and then
+ * points the symbolic link FOLDER/current at it. Changes nothing else in
+ * FOLDER. */
 #include "peer/cmd/files/mirror.h"
 
 #include "io/os/complain.h"
@@ -25,19 +26,21 @@ struct folder_download {
 	struct mirror_build build;
 	const char *path;
 	int folder;
-	char old[LINK_BYTES], new[LINK_BYTES]; /* targets of the link */
-	struct value_result fetched;           /* may have a warning */
+	/* The old and the new target of the symbolic link `current`. */
+	char old[LINK_BYTES], new[LINK_BYTES];
+	/* The result of fetching the index, kept for any warning in it. */
+	struct value_result fetched;
 	bool switched;
 };
 
-static bool refuse(struct folder_download *d, const char *why)
+static bool refuse_install(struct folder_download *d, const char *why)
 {
 	d->build.result =
 		mirror_failure(VALUE_REFUSED, "not installed in", d->path, why);
 	return false;
 }
 
-static bool lock(int folder)
+static bool lock_folder(int folder)
 {
 	if (flock(folder, LOCK_EX | LOCK_NB) == 0)
 		return true;
@@ -47,27 +50,31 @@ static bool lock(int folder)
 	return flock(folder, LOCK_EX) == 0;
 }
 
-/* Opens and locks the folder. That precedes the choice of the version, so that
- * a slow run cannot undo a later one. */
-static bool claim(struct folder_download *d)
+/* Opens and locks the destination, and reads its link `current`. The version is
+ * chosen only after locking, so that a slow download cannot undo a later
+ * one. */
+static bool open_and_lock_destination(struct folder_download *d)
 {
 	const char *version = d->build.old;
 	struct stat st;
 
 	d->folder = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (d->folder < 0 || fstat(d->folder, &st) != 0 || !lock(d->folder))
+	if (d->folder < 0 || fstat(d->folder, &st) != 0 ||
+	    !lock_folder(d->folder))
 		return false;
 	if (geteuid() == 0 && st.st_uid != 0)
-		return refuse(d, "its owner could not replace the files of "
-				 "root; run this as that user, with sudo -u");
+		return refuse_install(
+			d, "its owner could not replace the files of "
+			   "root; run this as that user, with sudo -u");
 	if (readlinkat(d->folder, CURRENT, d->old, LINK_BYTES - 1) < 0 &&
 	    errno != EINVAL)
 		return errno == ENOENT;
 	if (strncmp(d->old, VERSIONS "/", sizeof VERSIONS) != 0 ||
 	    strchr(version, '/') != NULL ||
 	    version[strspn(version, ".")] == '\0')
-		return refuse(d, "this command did not make its '" CURRENT
-				 "'; move that away");
+		return refuse_install(d,
+				      "this command did not make its '" CURRENT
+				      "'; move that away");
 	return true;
 }
 
@@ -84,7 +91,8 @@ static bool check_index(struct folder_download *d)
 	return why == NULL;
 }
 
-/* Waits for a whole version. Its index stays mapped until the command ends. */
+/* Waits until the daemon has a complete version of the folder, and maps and
+ * checks its index. The mapping stays until the command ends. */
 static bool read_index(struct folder_download *d)
 {
 	struct file_call *f = d->build.call;
@@ -103,21 +111,22 @@ static bool read_index(struct folder_download *d)
 	if (all.at == MAP_FAILED)
 		return false;
 	if (!mirror_open(all, &d->build.index))
-		return refuse(d, "a file has this name; omit --mirror");
+		return refuse_install(d, "a file has this name; omit --mirror");
 	digest_format(&f->ref.id, hex);
 	(void)snprintf(d->new, sizeof d->new, VERSIONS "/%.16s", hex);
 	return check_index(d);
 }
 
-static bool is_spared(const char *name, const char *kept)
+static bool is_exempt_from_pruning(const char *name, const char *kept)
 {
 	return kept != NULL &&
 	       (strcmp(name, kept) == 0 || strcmp(name, MIRROR_COPIES) == 0);
 }
 
-/* Removes all versions except the installed one and `kept`. If that is NULL,
- * unfinished copies go too. One that resists must not block all later ones. */
-static void prune(struct mirror_build *b, const char *kept)
+/* Deletes all versions except the installed one and `kept`. If `kept` is NULL,
+ * also deletes unfinished copies. A failure only warns, so that one undeletable
+ * version does not block all updates. */
+static void prune_old_versions(struct mirror_build *b, const char *kept)
 {
 	struct buf names = { 0 };
 	int error = errno, failure = 0;
@@ -125,7 +134,8 @@ static void prune(struct mirror_build *b, const char *kept)
 
 	(void)tree_list(b->versions, &names);
 	for (size_t i = 0; (name = tree_name_at(&names, i)) != NULL; i++)
-		if (strcmp(name, b->old) != 0 && !is_spared(name, kept) &&
+		if (strcmp(name, b->old) != 0 &&
+		    !is_exempt_from_pruning(name, kept) &&
 		    !tree_erase(b->versions, name))
 			failure = errno;
 	if (failure != 0)
@@ -136,7 +146,8 @@ static void prune(struct mirror_build *b, const char *kept)
 	errno = error;
 }
 
-/* Removes a link whose version is gone, which would show its rebuilding. */
+/* Removes the link `current` if its target is gone. Otherwise readers would see
+ * that version half-built while it is rebuilt. */
 static bool drop_dangling_link(struct folder_download *d)
 {
 	if (*d->old == '\0' || faccessat(d->folder, CURRENT, F_OK, 0) == 0 ||
@@ -146,15 +157,17 @@ static bool drop_dangling_link(struct folder_download *d)
 	return unlinkat(d->folder, CURRENT, 0) == 0;
 }
 
-/* Returns whether the draft's earlier files may have caused the failure. */
-static bool is_obstructed(const struct mirror_build *b)
+/* Returns whether files left by an earlier, unfinished build may have caused
+ * this build's failure. */
+static bool may_be_blocked_by_draft(const struct mirror_build *b)
 {
 	return b->result.status == VALUE_OK &&
 	       (errno == ENOSPC || errno == EDQUOT || errno == EACCES ||
 		errno == EPERM);
 }
 
-/* Continues the draft, or else begins a new one. */
+/* Builds the version in the draft directory. Resumes an earlier draft, and
+ * starts afresh if that draft's files are in the way. */
 static bool build_draft(struct mirror_build *b)
 {
 	char aside[NAME_MAX];
@@ -164,27 +177,29 @@ static bool build_draft(struct mirror_build *b)
 		return mirror_build(b);
 	if (mirror_build(b))
 		return true;
-	if (!is_obstructed(b))
+	if (!may_be_blocked_by_draft(b))
 		return false;
-	/* This frees the name even if some files cannot be removed. */
+	/* Rename the old draft first, which frees its name even if some of its
+	 * files cannot be deleted. */
 	(void)snprintf(aside, sizeof aside, "dropped-%llu",
 		       (unsigned long long)st.st_ino);
 	(void)renameat(b->versions, MIRROR_DRAFT, b->versions, aside);
-	prune(b, NULL);
+	prune_old_versions(b, NULL);
 	buf_reset(&b->why);
 	buf_reset(&b->path);
 	return mirror_build(b);
 }
 
-/* Makes and syncs the new version, and a link to it. A version that is still
- * there is completed in place, so that going back needs no room. */
+/* Builds and syncs the new version, and a temporary link to it. If the
+ * version's directory still exists, it is completed in place, so that a
+ * rollback needs no extra space. */
 static bool build_version(struct mirror_build *b, const char *target)
 {
 	const char *version = b->new;
 	bool exists = faccessat(b->versions, version, F_OK, 0) == 0, good;
 
 	b->new = exists ? version : MIRROR_DRAFT;
-	prune(b, b->new);
+	prune_old_versions(b, b->new);
 	good = (exists ? mirror_build(b) : build_draft(b)) &&
 	       symlinkat(target, b->versions, MIRROR_INCOMING) == 0 &&
 	       syncfs(b->versions) == 0 &&
@@ -193,19 +208,21 @@ static bool build_version(struct mirror_build *b, const char *target)
 	return good && files_sync(b->versions);
 }
 
-static bool install(struct folder_download *d)
+static bool install_version(struct folder_download *d)
 {
 	struct mirror_build *b = &d->build;
 
 	if (mkdirat(d->folder, VERSIONS, 0755) != 0 && errno != EEXIST)
 		return false;
 	b->versions = tree_open(d->folder, VERSIONS);
-	/* The last run may have ended before it synced the link. */
+	/* Sync the folder first: the previous download may have ended before it
+	 * synced the link `current`. */
 	if (b->versions < 0 || !drop_dangling_link(d) ||
 	    !files_sync(d->folder) || !tree_erase(b->versions, MIRROR_INCOMING))
 		return false;
 	if (strcmp(b->old, b->new) == 0) {
-		(void)tree_erase(b->versions, MIRROR_DRAFT); /* withdrawn */
+		/* Any unfinished build is of a version that was withdrawn. */
+		(void)tree_erase(b->versions, MIRROR_DRAFT);
 		return mirror_build(b);
 	}
 	if (!build_version(b, d->new) ||
@@ -215,7 +232,8 @@ static bool install(struct folder_download *d)
 	return files_sync(d->folder);
 }
 
-static void advise(const struct folder_download *d, int error, struct buf *why)
+static void append_error_advice(const struct folder_download *d, int error,
+				struct buf *why)
 {
 	if (is_in_hidden_home(d->path))
 		buf_str(why, HIDDEN_HOME_ADVICE);
@@ -231,7 +249,8 @@ static void advise(const struct folder_download *d, int error, struct buf *why)
 		buf_str(why, strerror(error));
 }
 
-static struct value_result explain(struct folder_download *d, int error)
+static struct value_result make_write_failure(struct folder_download *d,
+					      int error)
 {
 	struct mirror_build *b = &d->build;
 	struct buf path = { 0 };
@@ -240,7 +259,7 @@ static struct value_result explain(struct folder_download *d, int error)
 	buf_fmt(&path, "%s%s%s", d->path, b->path.len > 0 ? "/" CURRENT : "",
 		buf_said(&b->path));
 	if (b->why.len == 0)
-		advise(d, error, &b->why);
+		append_error_advice(d, error, &b->why);
 	r = mirror_failure(VALUE_FAILED, "cannot write to", buf_said(&path),
 			   buf_said(&b->why));
 	buf_free(&path);
@@ -257,17 +276,21 @@ int mirror_download(struct file_call *f, const struct options *o,
 	b->old = d.old + sizeof VERSIONS;
 	b->new = d.new + sizeof VERSIONS;
 	meter_begin(f, o);
-	(void)umask(022); /* the mode of FOLDER decides who may read */
-	if (claim(&d) && read_index(&d) && install(&d)) {
+	/* Make all files world-readable, so that the destination's own mode
+	 * decides who may read them. */
+	(void)umask(022);
+	if (open_and_lock_destination(&d) && read_index(&d) &&
+	    install_version(&d)) {
 		(void)tree_erase(b->versions, MIRROR_COPIES);
 		*r = d.fetched;
 	} else if (b->result.status != VALUE_OK) {
 		*r = b->result;
 	} else {
-		/* Do not leave the disk full, or files that it has lost. */
+		/* Delete the failed build, which would keep the disk full, or
+		 * may have lost data in an I/O error. */
 		if (errno == ENOSPC || errno == EDQUOT || errno == EIO)
-			prune(b, d.switched ? b->new : NULL);
-		*r = explain(&d, errno);
+			prune_old_versions(b, d.switched ? b->new : NULL);
+		*r = make_write_failure(&d, errno);
 		status = EXIT_OUTPUT;
 	}
 	meter_erase();

@@ -4,30 +4,35 @@
 
 #include "peer/cmd/files/meter.h"
 
-/* A file that is too large for the index. */
+/* A file that is too large to embed in the folder's index, and is uploaded
+ * under a key of its own. */
 struct mirror_part {
 	char *key, *path;
 	struct file_ref ref;
-	struct digest stamp;                              /* of its metadata */
-	enum { PART_NEW, PART_CHANGED, PART_SAME } state; /* for the caller */
+	/* Digest of the file's inode number, size and times. */
+	struct digest stamp;
+	/* How the file compares with its published record; set by the
+	 * upload. */
+	enum { PART_NEW, PART_CHANGED, PART_SAME } state;
 };
 
 struct mirror_source {
-	int index; /* a descriptor with its bytes */
+	/* File descriptor of a memory file with the folder's index. */
+	int index;
 	struct file_ref ref;
 	struct mirror_part *parts;
 	size_t part_count, files;
-	uint64_t size; /* of the index and all parts */
+	uint64_t size; /* total bytes of the index and all large files */
 };
 
-/* Gives the folder as it was at the call. If a change prevents that, it gives
- * a later state, for which it may scan again. It warns of any change.
- * key: of the index. mirror_source_free is due in any case. */
+/* Scans `folder` into *out; `key` is the key under which it will be published.
+ * If the folder changes meanwhile, warns, and may scan again and return a later
+ * state. Call mirror_source_free afterwards, even on failure. */
 struct value_result mirror_scan(const char *folder, const char *key,
 				struct mirror_source *out);
 void mirror_source_free(struct mirror_source *s);
-/* Sets ref->id from the first ref->size bytes of a file, or sets errno. The
- * pass may be NULL. */
+/* Computes the content ID ref->id from the first ref->size bytes of fd. Returns
+ * false and sets errno on failure. `pass` shows progress, and may be NULL. */
 bool mirror_identify(int fd, struct file_ref *ref, struct meter_pass *pass);
 /* Returns a failure that names the path, or its end if it is long. */
 struct value_result mirror_failure(enum value_status status, const char *lead,

@@ -13,13 +13,14 @@ static enum search_step next(struct search *s, struct search_facts f)
 }
 
 /* Runs a fruitless round. Returns whether it went beyond the neighbors. */
-static bool widens(struct search *s, int64_t now_ms, bool company, bool misled)
+static bool widens(struct search *s, int64_t now_ms, bool source_seen,
+		   bool widen_at_once)
 {
 	struct search_facts f = { now_ms, .machines = 9 };
 
 	assert_int_equal(next(s, f), SEARCH_NEIGHBORS);
-	s->company = company;
-	s->misled = misled;
+	s->source_seen = source_seen;
+	s->widen_at_once = widen_at_once;
 	return next(s, f) == SEARCH_MACHINES && next(s, f) == SEARCH_WAIT;
 }
 
@@ -44,7 +45,7 @@ TEST(wrong_bytes_between_rounds_widen_the_next_one)
 		if (round == 1)
 			assert_int_equal(next(&s, f), SEARCH_MACHINES);
 		assert_int_equal(next(&s, f), SEARCH_WAIT);
-		s.misled |= round == 0;
+		s.widen_at_once |= round == 0;
 	}
 }
 
@@ -171,18 +172,18 @@ TEST(the_cost_of_a_source)
 		{ COST_DIRECT, .source = { .absent = true, .writer = true } },
 		{ COST_TOO_HIGH, shop, .s.failures = 1 },
 		{ COST_RELAYED, shop, .s.failures = 2 },
-		{ COST_TOO_HIGH, shop, .s = { .failures = 2, .hope_ms = 1 } },
+		{ COST_TOO_HIGH, shop, .s = { .failures = 2, .direct_seen_ms = 1 } },
 		{ COST_TOO_HIGH, shop, .s = { .failures = 2, .supply_ms = 1, .round_ms = 8000 } },
 		{ COST_RELAYED, shop, .s = { .failures = 2, .supply_ms = 1, .round_ms = 8001 } },
-		{ COST_RELAYED, shop, .s.supply_ms = 1, .f.spoiled = true },
-		{ COST_RELAYED, writer, .s.hope_ms = 1 },
+		{ COST_RELAYED, shop, .s.supply_ms = 1, .f.had_wrong_bytes = true },
+		{ COST_RELAYED, writer, .s.direct_seen_ms = 1 },
 		{ COST_RELAYED, writer, .f.relayed = true },
-		{ COST_TOO_HIGH, writer, .s.hope_ms = 1, .f.relayed = true },
+		{ COST_TOO_HIGH, writer, .s.direct_seen_ms = 1, .f.relayed = true },
 		{ COST_TOO_HIGH, writer, .s = { .supply_ms = 1, .round_ms = 3000 } },
 		{ COST_RELAYED, writer, .s = { .supply_ms = 1, .round_ms = 3001 } },
-		{ COST_TOO_HIGH, writer, .s = { .hope_ms = 1, .supply_ms = 1 }, .f.now_ms = 3000 },
-		{ COST_RELAYED, writer, .s = { .hope_ms = 1, .supply_ms = 1 }, .f.now_ms = 3001 },
-		{ COST_TOO_HIGH, writer, .s = { .hope_ms = 1, .supply_ms = 1 }, .f = { 3001, .relayed = true } },
+		{ COST_TOO_HIGH, writer, .s = { .direct_seen_ms = 1, .supply_ms = 1 }, .f.now_ms = 3000 },
+		{ COST_RELAYED, writer, .s = { .direct_seen_ms = 1, .supply_ms = 1 }, .f.now_ms = 3001 },
+		{ COST_TOO_HIGH, writer, .s = { .direct_seen_ms = 1, .supply_ms = 1 }, .f = { 3001, .relayed = true } },
 		/* clang-format on */
 	};
 
@@ -270,7 +271,7 @@ TEST(only_new_bytes_at_a_source_are_progress)
 	assert_false(search_note(&s, COST_DIRECT, &m, 5, 1));
 	assert_true(search_note(&s, COST_DIRECT, &m, 4, 2));
 	assert_false(search_note(&s, COST_DIRECT, &m, 4, 3));
-	assert_true(s.hope_ms == 1 && s.supply_ms == 2);
+	assert_true(s.direct_seen_ms == 1 && s.supply_ms == 2);
 }
 
 TEST(a_day_without_a_holder_takes_few_rounds)

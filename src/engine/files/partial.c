@@ -1,5 +1,5 @@
-/* The work that reads or syncs a whole file: verifying it, preparing its
- * download, and completing that. */
+/* The slow disk jobs of a blob: verifying its content, creating or resuming its
+ * partial file, and syncing and renaming that file at the end. */
 #include "engine/files/content_impl.h"
 
 #include "io/os/clock.h"
@@ -12,11 +12,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define AGAIN_MS 50 /* while a removal is about to make room */
+#define AGAIN_MS 50 /* retry interval while an eviction is making room */
 
-/* Computes the list of a file on the disk. The caller frees *list. */
-static int hash_all(int fd, uint64_t size, struct digest **list,
-		    content_progress *f, void *ctx)
+/* Computes the digest of each piece of the file. The caller frees *list. */
+static int hash_all_pieces(int fd, uint64_t size, struct digest **list,
+			   content_progress *f, void *ctx)
 {
 	void *buffer = malloc(PIECE_BYTES);
 	int error;
@@ -32,20 +32,22 @@ static int hash_all(int fd, uint64_t size, struct digest **list,
 	return error;
 }
 
-static bool is_running(void *content, uint64_t done)
+static bool is_store_running(void *content, uint64_t done)
 {
 	(void)done;
 	return !((struct content *)content)->closing;
 }
 
-/* --- verifying --- */
+/* --- verifying stored content --- */
 
 int content_open(struct content *c, const struct file_ref *r,
 		 content_progress *f, void *ctx)
 {
-	int fd = open(folder_path(c, &r->id, WHOLE).s, O_RDONLY | O_CLOEXEC);
+	int fd = open(folder_path(c, &r->id, WHOLE_SUFFIX).s,
+		      O_RDONLY | O_CLOEXEC);
 	struct digest *list = NULL;
-	int error = fd < 0 ? errno : hash_all(fd, r->size, &list, f, ctx);
+	int error =
+		fd < 0 ? errno : hash_all_pieces(fd, r->size, &list, f, ctx);
 	struct stat st;
 	struct blob *b;
 
@@ -58,35 +60,37 @@ int content_open(struct content *c, const struct file_ref *r,
 	files_close(fd);
 	catalog_lock(c);
 	b = catalog_find(c, r);
-	(void)catalog_describe(c, b); /* that notices a missing file */
+	/* Called for its side effect: it starts a repair if the file is
+	 * missing. */
+	(void)catalog_describe(c, b);
 	if (b != NULL && b->whole && error == EIO)
 		catalog_damaged(c, b);
 	mutex_unlock(&c->mu);
 	return error == EIO || error == ENOENT ? -EAGAIN : -error;
 }
 
-static int verify_locked(struct content *c, struct blob *b) NEEDS(c->mu)
+static int verify_blob_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 {
 	int fd;
 
 	mutex_unlock(&c->mu);
-	fd = content_open(c, &b->ref, is_running, c);
+	fd = content_open(c, &b->ref, is_store_running, c);
 	mutex_lock(&c->mu);
 	if (fd < 0)
 		return -fd;
 	files_close(fd);
-	b->suspect = false;
+	b->needs_verify = false;
 	return 0;
 }
 
-/* --- preparing --- */
+/* --- preparing a download --- */
 
 int part_use_list(struct content *c, const struct file_ref *r,
 		  struct download *d)
 {
 	if (!pieces_reset(&d->pieces, r->size))
 		return ENOMEM;
-	d->listed = true;
+	d->has_hashes = true;
 	for (uint32_t i = 0; i < d->pieces.count && d->found != NULL; i++)
 		pieces_verify(&d->pieces, i,
 			      digest_equal(d->found[i], d->list[i]));
@@ -95,9 +99,10 @@ int part_use_list(struct content *c, const struct file_ref *r,
 	return folder_save_list(c, r, d->list);
 }
 
-/* Gives the part its size, and takes its room where the file system can. XFS
- * wants free space even for blocks that the part already has. */
-static int allocate(int fd, uint64_t size)
+/* Sets the file's size, and preallocates its blocks where that is supported.
+ * Skips fallocate if the blocks exist, because XFS demands free space even
+ * then. */
+static int preallocate_file(int fd, uint64_t size)
 {
 	struct stat st;
 
@@ -109,17 +114,19 @@ static int allocate(int fd, uint64_t size)
 	return errno == EDQUOT ? ENOSPC : errno;
 }
 
-/* Creates the part, or finds out what an earlier attempt has left in it. */
-static int open_part(struct content *c, const struct file_ref *r, bool resumes,
-		     struct download *d)
+/* Creates the partial file, or with `resumes` hashes what an earlier attempt
+ * has left in it. Initializes the pieces of d. */
+static int prepare_partial_file(struct content *c, const struct file_ref *r,
+				bool resumes, struct download *d)
 {
-	int fd = open(folder_path(c, &r->id, PART).s,
+	int fd = open(folder_path(c, &r->id, PARTIAL_SUFFIX).s,
 		      O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	int error = fd < 0 ? errno : allocate(fd, r->size);
+	int error = fd < 0 ? errno : preallocate_file(fd, r->size);
 	size_t n = file_list_size(r->size);
 
 	if (error == 0 && resumes)
-		error = hash_all(fd, r->size, &d->found, is_running, c);
+		error = hash_all_pieces(fd, r->size, &d->found,
+					is_store_running, c);
 	files_close(fd);
 	if (error != 0)
 		return error;
@@ -133,19 +140,23 @@ static int open_part(struct content *c, const struct file_ref *r, bool resumes,
 	return pieces_reset(&d->pieces, n) ? 0 : ENOMEM;
 }
 
-static int reserve(struct content *c, const struct blob *b, uint64_t bytes)
+static int reserve_download_space(struct content *c, const struct blob *b,
+				  uint64_t bytes)
 {
-	if (c->used == 0) /* the disk was unknown before folder_make */
+	/* Review the room again: the free space was unknown while the storage
+	 * directory did not exist. */
+	if (c->used == 0)
 		c->room.review_ms = 0;
 	room_review(c);
-	if (blob_is_refused(b))
+	if (blob_is_denied_room(b))
 		return EAGAIN;
 	if (b->release && surplus_makes_way(c, bytes))
 		return EAGAIN;
-	return catalog_reserve(c, bytes, blob_displaces(b));
+	return catalog_reserve(c, bytes, may_evict_for_blob(b));
 }
 
-static int prepare_locked(struct content *c, struct blob *b) NEEDS(c->mu)
+static int prepare_download_locked(struct content *c, struct blob *b)
+	NEEDS(c->mu)
 {
 	uint64_t more = b->ref.size > b->charged ? b->ref.size - b->charged : 0;
 	struct download *d = calloc(1, sizeof *d);
@@ -153,7 +164,7 @@ static int prepare_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 	int error = d != NULL ? folder_make(c) : ENOMEM;
 
 	if (error == 0)
-		error = reserve(c, b, more);
+		error = reserve_download_space(c, b, more);
 	if (error != 0) {
 		free(d);
 		return error;
@@ -162,51 +173,53 @@ static int prepare_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 	b->on_disk = true;
 	label_save(c, b);
 	mutex_unlock(&c->mu);
-	error = open_part(c, &b->ref, resumes, d);
+	error = prepare_partial_file(c, &b->ref, resumes, d);
 	mutex_lock(&c->mu);
 	c->promised -= more;
 	d->search.progress_ms = clock_ms();
 	b->download = d;
-	b->discard |= error != 0 && !resumes;
-	b->restart |= error != 0;
+	b->delete_partial |= error != 0 && !resumes;
+	b->needs_cleanup |= error != 0;
 	return error;
 }
 
-/* --- completing --- */
+/* --- completing a download --- */
 
-/* After a failed sync, the cache may hold bytes that the disk lacks. */
-static int complete_locked(struct content *c, struct blob *b) NEEDS(c->mu)
+/* Syncs the partial file, and gives it its final name. A failed sync discards
+ * the file, because the page cache may hold bytes that the disk lacks. */
+static int complete_download_locked(struct content *c, struct blob *b)
+	NEEDS(c->mu)
 {
-	struct content_path part = folder_path(c, &b->ref.id, PART);
+	struct content_path part = folder_path(c, &b->ref.id, PARTIAL_SUFFIX);
 	int error;
 
 	mutex_unlock(&c->mu);
 	error = folder_sync(part.s);
 	mutex_lock(&c->mu);
-	b->discard |= error != 0 && error != EMFILE && error != ENFILE;
-	if (error != 0 || b->restart)
+	b->delete_partial |= error != 0 && error != EMFILE && error != ENFILE;
+	if (error != 0 || b->needs_cleanup)
 		return error;
-	error = rename(part.s, folder_path(c, &b->ref.id, WHOLE).s) != 0
+	error = rename(part.s, folder_path(c, &b->ref.id, WHOLE_SUFFIX).s) != 0
 			? errno
 			: folder_sync(c->folder);
-	b->whole = b->restart = error == 0;
-	b->discard = error != 0;
+	b->whole = b->needs_cleanup = error == 0;
+	b->delete_partial = error != 0;
 	if (error == 0)
 		log_event(c->me->log, LOG_INFO, KIND_MESSAGE, WAY_NONE, "files",
 			  NULL, "fetched %s", file_ref_text(&b->ref).s);
 	return error;
 }
 
-static void work_locked(struct content *c, struct blob *b, bool stopped)
+static void do_disk_job_locked(struct content *c, struct blob *b, bool stopped)
 	NEEDS(c->mu)
 {
 	int error = ECANCELED;
 
 	if (!stopped && b->whole)
-		error = verify_locked(c, b);
+		error = verify_blob_locked(c, b);
 	else if (!stopped)
-		error = b->download == NULL ? prepare_locked(c, b)
-					    : complete_locked(c, b);
+		error = b->download == NULL ? prepare_download_locked(c, b)
+					    : complete_download_locked(c, b);
 	if (error == 0)
 		b->error = 0;
 	else if (error == EAGAIN || error == ECANCELED)
@@ -217,26 +230,26 @@ static void work_locked(struct content *c, struct blob *b, bool stopped)
 	catalog_announce(c);
 }
 
-static void run(struct job *job, struct waker *w, bool stopped)
+static void run_disk_job(struct job *job, struct waker *w, bool stopped)
 {
 	struct blob *b = (struct blob *)job;
 	struct content *c = b->content;
 
 	(void)w;
 	mutex_lock(&c->mu);
-	work_locked(c, b, stopped);
+	do_disk_job_locked(c, b, stopped);
 	mutex_unlock(&c->mu);
 }
 
 void part_work_now_locked(struct content *c, struct blob *b)
 {
 	b->jobs++;
-	work_locked(c, b, false);
+	do_disk_job_locked(c, b, false);
 }
 
 void part_work_locked(struct content *c, struct blob *b)
 {
-	b->work = (struct job){ .run = run };
+	b->work = (struct job){ .run = run_disk_job };
 	b->content = c;
 	b->jobs += pool_submit(c->jobs, &b->work) == ERR_OK;
 }

@@ -1,4 +1,5 @@
-/* The files in state_dir/files (docs/formats.md). */
+/* Reads and writes the files in the storage directory, state_dir/files
+ * (docs/formats.md). */
 #include "engine/files/content_impl.h"
 
 #include "io/os/files.h"
@@ -37,7 +38,9 @@ int folder_sync(const char *path)
 
 int folder_open(const struct content *c, const struct blob *b)
 {
-	return open(folder_path(c, &b->ref.id, b->whole ? WHOLE : PART).s,
+	return open(folder_path(c, &b->ref.id,
+				b->whole ? WHOLE_SUFFIX : PARTIAL_SUFFIX)
+			    .s,
 		    O_RDONLY | O_CLOEXEC);
 }
 
@@ -50,31 +53,33 @@ int folder_make(const struct content *c)
 
 void folder_remove(const struct content *c, const struct digest *id)
 {
-	(void)unlink(folder_path(c, id, LIST).s);
-	(void)unlink(folder_path(c, id, PART).s);
-	(void)unlink(folder_path(c, id, WHOLE).s);
-	(void)unlink(folder_path(c, id, LABEL).s);
+	(void)unlink(folder_path(c, id, LIST_SUFFIX).s);
+	(void)unlink(folder_path(c, id, PARTIAL_SUFFIX).s);
+	(void)unlink(folder_path(c, id, WHOLE_SUFFIX).s);
+	(void)unlink(folder_path(c, id, LABEL_SUFFIX).s);
 }
 
-static int64_t free_beyond(const struct content *c, uint64_t reserve_max)
+static int64_t free_bytes_above_reserve(const struct content *c,
+					uint64_t reserve_max)
 {
 	struct statvfs fs;
 	uint64_t share;
 
+	/* If the free space is unknown, assume room and let a write fail. */
 	if (statvfs(c->folder, &fs) != 0 || fs.f_blocks == 0)
-		return INT64_MAX; /* a write will tell */
+		return INT64_MAX;
 	share = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE;
 	return (int64_t)(fs.f_bavail * fs.f_frsize - MIN(share, reserve_max));
 }
 
 int64_t folder_room(const struct content *c)
 {
-	return free_beyond(c, RESERVE_MAX);
+	return free_bytes_above_reserve(c, RESERVE_MAX);
 }
 
 int64_t folder_room_with_reserve(const struct content *c)
 {
-	return free_beyond(c, 0);
+	return free_bytes_above_reserve(c, 0);
 }
 
 uint64_t folder_disk_size(const struct content *c)
@@ -121,33 +126,35 @@ struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer)
 	return digest_of(buffer, n);
 }
 
-static uint64_t checksum_of(const struct content *c, struct digest d,
-			    struct bytes piece)
+static uint64_t piece_checksum(const struct content *c, struct digest d,
+			       struct bytes piece)
 {
 	return hash128_of(&c->secret, piece.at, piece.n).low ^
 	       hash128_of(&c->secret, &d, sizeof d).high;
 }
 
-static size_t checksum_place(struct digest d)
+static size_t checksum_cache_index(struct digest d)
 {
 	return (d.b[0] * 256U + d.b[1]) % CHECKSUMS;
 }
 
 void folder_note_piece(struct content *c, struct digest d, struct bytes piece)
 {
-	c->checksums[checksum_place(d)] = checksum_of(c, d, piece);
+	c->checksums[checksum_cache_index(d)] = piece_checksum(c, d, piece);
 }
 
 bool folder_check_piece(struct content *c, struct digest d, struct bytes piece)
 {
-	return c->checksums[checksum_place(d)] == checksum_of(c, d, piece) ||
+	return c->checksums[checksum_cache_index(d)] ==
+		       piece_checksum(c, d, piece) ||
 	       digest_equal(digest_of(piece.at, piece.n), d);
 }
 
 int folder_load_list(const struct content *c, const struct file_ref *r,
 		     struct digest *list)
 {
-	int fd = open(folder_path(c, &r->id, LIST).s, O_RDONLY | O_CLOEXEC);
+	int fd = open(folder_path(c, &r->id, LIST_SUFFIX).s,
+		      O_RDONLY | O_CLOEXEC);
 	size_t n = file_list_size(r->size);
 	int error = fd < 0 ? errno : folder_read(fd, list, n, 0);
 
@@ -157,11 +164,12 @@ int folder_load_list(const struct content *c, const struct file_ref *r,
 		       : error;
 }
 
-/* The list is not synced, because it can be rebuilt or fetched again. */
+/* The hash list is written without fsync, because it can be rebuilt or fetched
+ * again after a crash. */
 int folder_save_list(const struct content *c, const struct file_ref *r,
 		     const struct digest *list)
 {
-	int fd = open(folder_path(c, &r->id, LIST).s,
+	int fd = open(folder_path(c, &r->id, LIST_SUFFIX).s,
 		      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	int error = fd < 0 ? errno
 			   : folder_write(fd, list, file_list_size(r->size), 0);
