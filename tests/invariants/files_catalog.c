@@ -3,11 +3,13 @@
  */
 #include "engine/files/file_batch.h"
 
+#include "core/files/sketch.h"
 #include "invariant.h"
 
 #include <errno.h>
 
 WRAP(surplus_review);
+WRAP(file_batch_find_opener);
 WRAP(room_review);
 
 /* Sums over all blobs, to compare with the counters of the catalog. */
@@ -30,8 +32,10 @@ static void check_flags(const struct content *c, const struct blob *b)
 	INVARIANT(b->part_keys <= b->keys);
 	INVARIANT(b->stored_ms == 0 || b->pinned);
 	INVARIANT(b->favored_ms <= c->favored_ms);
+	INVARIANT(b->keys > 0 || b->drop_serial != 0 || b->given_up);
 	if (b->keys == 0)
 		return;
+	INVARIANT(!b->whole || b->charged >= b->ref.size || b->needs_verify);
 	/* Current content is not marked as replaced, or for removal. */
 	INVARIANT(versions_at(c, b->slot)->current == b);
 	INVARIANT(b->drop_serial == 0 && !b->given_up);
@@ -73,6 +77,8 @@ static void check_download(const struct blob *b)
 	INVARIANT(b->jobs == connections || b->jobs == connections + 1);
 	INVARIANT(!d->indexing || connections > 0);
 	INVARIANT(!d->search.widen_at_once || d->no_base);
+	if (d->chunks != NULL && !d->indexing)
+		INVARIANT(b->progress >= d->chunks->pieces);
 	if (b->needs_cleanup)
 		return;
 	INVARIANT(!b->whole && d->list != NULL);
@@ -197,6 +203,19 @@ void __wrap_surplus_review(struct content *c)
 		INVARIANT(c->batch_count == 0 && !c->room.dropping);
 	}
 	__real_surplus_review(c);
+}
+
+/* At the start of a pass, the uplink counts as full only if there is a
+ * download. */
+const struct blob *__wrap_file_batch_find_opener(const struct content *c,
+						 int64_t now_ms)
+{
+	const struct blob *b = c->saturated ? c->blobs : NULL;
+
+	while (b != NULL && b->download == NULL)
+		b = b->next;
+	INVARIANT(!c->saturated || b != NULL);
+	return __real_file_batch_find_opener(c, now_ms);
 }
 
 /* A blob is refused if all of its keys are. While any key is refused,

@@ -18,6 +18,8 @@ WRAP(label_pin);
 WRAP(label_save);
 WRAP(previous_note);
 WRAP(previous_forget);
+WRAP(previous_reuse);
+WRAP(mirrors_describe);
 WRAP(file_batch_claim);
 WRAP(file_batch_use_list);
 WRAP(file_batch_settle);
@@ -126,6 +128,31 @@ void __wrap_previous_forget(struct content *c, const struct blob *b)
 
 	__real_previous_forget(c, b);
 	INVARIANT(!previous_is_kept(c, b) && (b->given_up || !was_listed));
+}
+
+/* A key whose previous version moves to another key remembers that content. */
+void __wrap_previous_reuse(struct content *c, struct blob *b, uint32_t slot)
+{
+	const struct versions *v = versions_at(c, b->slot);
+	bool moves =
+		v != NULL && v->old[0] == b && slot != b->slot && !b->release;
+
+	__real_previous_reuse(c, b, slot);
+	INVARIANT(!moves || (b->shared && digest_equal(v->shared, b->ref.id)));
+}
+
+/* --- a complete folder reports all bytes of its index and its parts --- */
+
+struct content_info __wrap_mirrors_describe(struct content *c, struct blob *b)
+{
+	struct content_info info = __real_mirrors_describe(c, b);
+
+	if (info.state == FILE_WHOLE && b->mirror != NULL) {
+		INVARIANT(info.folder_size ==
+			  b->mirror->sum.folder_size + b->ref.size);
+		INVARIANT(info.folder_held == info.folder_size);
+	}
+	return info;
 }
 
 /* --- batches --- */
