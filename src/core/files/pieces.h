@@ -58,7 +58,8 @@ static inline bool bitmap_has(const uint8_t *bits, uint32_t i)
 bool pieces_reset(struct pieces *p, uint64_t size);
 void pieces_free(struct pieces *p);
 /* Assigns up to `most` bytes to a source, and stores the range in *out. Returns
- * false if all that the source offers is already received or requested. */
+ * false if the source offers no block that it may claim, or when out of
+ * memory. */
 bool pieces_claim(struct pieces *p, unsigned source, uint32_t most,
 		  struct rng *rng, struct extent *out);
 /* Marks the claimed extent s as received. Returns true if its piece is now

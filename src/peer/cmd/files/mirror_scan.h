@@ -25,9 +25,10 @@ struct mirror_source {
 	uint64_t size; /* total bytes of the index and all large files */
 };
 
-/* Scans `folder` into *out; `key` is the key under which it will be published.
- * If the folder changes meanwhile, warns, and may scan again and return a later
- * state. Call mirror_source_free afterwards, even on failure. */
+/* Scans `folder` into *out, as it was at the call; `key` is the key under which
+ * it will be published. If the folder changes meanwhile, warns, and may scan
+ * again and return a later state. Call mirror_source_free afterwards, even on
+ * failure. */
 struct value_result mirror_scan(const char *folder, const char *key,
 				struct mirror_source *out);
 void mirror_source_free(struct mirror_source *s);
