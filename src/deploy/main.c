@@ -1,4 +1,4 @@
-/* Seedpeer-deploy installs signed files on the machines of a network. This file
+/* seedpeer-deploy installs signed files on the machines of a network. This file
  * reads the command line. The folders beside it are:
  *
  *   pure/    formats and decisions, without I/O
@@ -7,7 +7,8 @@
  *            keeper.c network keys, and respond.c runs commands and checks
  *   keys/    the commands that change the network key, which run as root
  *   client/  all that uses the daemon: the other commands, and the
- *            agent's courier (releases) and messenger (questions). */
+ *            agent's courier (releases) and messenger (questions)
+ */
 #include "base/crypto.h"
 #include "deploy/command.h"
 #include "deploy/pure/target.h"

@@ -1,7 +1,8 @@
 /* Checks the installer's records at each save, and the result of each
  * installation, rollback and recovery. The installer has a single thread.
- * These checks make no system call, so injected disk faults cannot upset them;
- * the crash tests compare the files on the disk. */
+ * These checks make no system call, so injected disk faults cannot upset them.
+ * They cannot judge the installed files, which steps and applications may
+ * change at any time; tests/support/deploy/deploy_crashes.py does that. */
 #include "deploy/root/aside.h"
 #include "deploy/root/install.h"
 #include "deploy/root/merge.h"

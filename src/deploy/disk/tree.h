@@ -38,7 +38,8 @@ bool tree_walk(const char *root, struct tree_visitor visitor);
 bool tree_walk_except(const char *root, const char *keep,
 		      struct tree_visitor visitor);
 /* Returns whether a pattern in node->keep matches the node, or the SQLite
- * database whose -wal, -shm or -journal file it is. */
+ * database whose -wal, -shm or -journal file it is. A folder or text file with
+ * such a suffix does not count as SQLite's. */
 bool tree_is_kept(const struct tree_node *node);
 /* Returns whether the path ends in SQLite's -wal, -shm or -journal, and if so
  * copies the database's path. */
