@@ -34,6 +34,17 @@ def test_a_failing_disk_gives_a_true_report(net, fault, calls):
             rehearsal.fail(fault, number)
 
 
+def test_an_unchanged_release_that_cannot_be_recorded_does_not_end_the_trial(net):
+    fleet = Fleet(net, "a", "b")
+    state, trap = fleet.first.directory / "agent/app.state", fleet.work / "trap"
+    target = fleet.target("app", health=f"if rm {trap}-$MACHINE; then "
+                                        f"rm {state}; mkdir {state}; fi")
+    fleet.push(target, fleet.source("1")).expect("0 applied applied")
+    trap.with_name("trap-a").touch()
+    outcome = fleet.push(target, fleet.source("1")).expect("1 failed applied")
+    assert "cannot write" in outcome["a"]["error"]
+
+
 def offer(fleet, target, source):
     """Leaves a stable release for the next agent."""
     fleet.first.stop_agent()
