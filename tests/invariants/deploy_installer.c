@@ -120,8 +120,11 @@ static void check_rollback(const struct target_state *r)
 	bool outage = r->result.blame == BLAME_LINE;
 
 	INVARIANT(r->phase == PHASE_IDLE);
-	if (*r->cause == '\0')
+	if (*r->cause == '\0') {
+		INVARIANT(r->unsound ||
+			  strstr(r->result.error, NOT_RESTORED) == NULL);
 		return;
+	}
 	INVARIANT(r->result.failed_serial == r->attempt.release.serial);
 	INVARIANT(r->interruptions == seen.interruptions + outage);
 	INVARIANT(outage ? seen.phase == PHASE_RELOAD : *r->contact == '\0');

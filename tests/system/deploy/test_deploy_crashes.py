@@ -1,5 +1,6 @@
 """The deploy agent is killed, or its disk fails. tests/soak has every call of every story."""
 
+import json
 import os
 import shutil
 
@@ -137,6 +138,26 @@ def test_a_late_rollback_withdraws_its_error(net):
     away.rename(rehearsal.path.parent)
     rehearsal.recover()
     assert (rehearsal.version(), rehearsal.record()["result"]["error"]) == ("old", "")
+
+
+@pytest.mark.parametrize("check, error", [
+    ("kill -KILL $PPID", ""), ("false", "check: status 1; restored")])
+def test_a_late_rollback_withdraws_its_error_from_a_blocked_release(net, check, error):
+    fleet = Fleet(net, "a")
+    host, path = fleet.first, fleet.root / "disk/app"
+    fleet.push(fleet.target("app", path=path), fleet.source("1")).expect("0 applied")
+    check = f"mv {path.parent} {fleet.root}/away; {check}"
+    offer(fleet, fleet.target("app", path=path, check=check), fleet.source("2"))
+    if not error:
+        start_and_die(host)
+    host.start_agent()
+    assert_not_restored(fleet.wait_status("1 failed"))
+    assert host.run("--delete", "--matching", "seedpeer.deploy.release.>").returncode == 0
+    assert_not_restored(fleet.push(fleet.target("app", path=path), fleet.source("3")))
+    (fleet.root / "away").rename(path.parent)
+    wait_until(lambda: json.loads(host.stored("result")["app.a"])["error"] == error, 30,
+               "the rollback is reported")
+    assert path.read_text() == "1"
 
 
 def test_lost_old_content_is_reported_until_a_release_succeeds(net):
