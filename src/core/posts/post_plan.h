@@ -85,7 +85,8 @@ long long post_excess(const struct post_space *s);
 /* Returns one word that tells the user why posts wait, or "" if all is well. */
 const char *post_cause(enum post_outcome last, bool is_full, bool disk_fails);
 bool post_cause_is_failure(const char *cause);
-/* Returns whether the cause needs an operator: any but "busy" and "absent". */
+/* Returns whether the cause is a failure that needs an operator. A busy or
+ * absent collector needs none. */
 bool post_cause_is_fault(const char *cause);
 
 #endif

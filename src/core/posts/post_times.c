@@ -7,7 +7,8 @@
  * writes thus shares one time, while each reading of a 300 Hz sensor has its
  * own. */
 #define PAUSE_MS 3
-/* Input without pauses gets a new timestamp after this long. Not tuned. */
+/* Input without pauses gets a new timestamp after this long, which bounds the
+ * timestamp error of a fast sensor. Not tuned. */
 #define ARRIVAL_MAX_MS 25
 /* The largest accepted time, small enough that sums of times cannot
  * overflow. */
