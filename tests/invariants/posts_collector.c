@@ -63,9 +63,10 @@ static void check_group(const struct batch_job *first)
 		INVARIANT(v->taken == (v != first) && !v->done && !v->is_next);
 		INVARIANT(v->turn.stored + v->turn.rejected == 0);
 		INVARIANT(!v->search.has_moved || !v->batch.is_oldest);
-		INVARIANT(v == first ||
-			  (v->file != NULL &&
-			   v->batch.last.run != first->batch.last.run));
+		INVARIANT(v == first || v->file != NULL);
+		for (const struct batch_job *u = first; u != v;
+		     u = u->next_in_group)
+			INVARIANT(u->batch.last.run != v->batch.last.run);
 	}
 }
 

@@ -1,4 +1,6 @@
-/* Invariants of a queue's file, checked by the thread that holds the queue. */
+/* Invariants of a queue's file, checked by the thread that holds the queue.
+ * They assume that SQLite or a row's checksum detects any damage. A flipped bit
+ * that silently hides rows from a query could violate them. */
 #include "engine/posts/spool.h"
 #include "invariant.h"
 
