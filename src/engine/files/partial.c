@@ -176,6 +176,10 @@ static int prepare_download_locked(struct content *c, struct blob *b)
 	error = prepare_partial_file(c, &b->ref, resumes, d);
 	mutex_lock(&c->mu);
 	c->promised -= more;
+	if (error == 0) { /* an oversized file has now been cut to its size */
+		c->used -= b->charged - b->ref.size;
+		b->charged = b->ref.size;
+	}
 	d->search.progress_ms = clock_ms();
 	b->download = d;
 	b->delete_partial |= error != 0 && !resumes;

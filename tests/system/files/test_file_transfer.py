@@ -230,6 +230,16 @@ def test_a_start_notices_a_truncated_file(net):
     host.up().wait_status(files_missing=1, files_bytes=file.size)
 
 
+def test_the_repair_of_an_oversized_file_frees_its_excess_quota(net):
+    host, file = single(net), File()
+    Source(net, host, file).announce(file)
+    file.arrives(host)
+    host.down()
+    os.truncate(file.path(host), 2 * file.size)
+    host.up().wait_status(files_missing=0, files_bytes=file.size)
+    file.arrives(host)
+
+
 @pytest.mark.sanitize
 def test_limits_of_a_source(net):
     host, file = single(net), File()
