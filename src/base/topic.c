@@ -194,7 +194,7 @@ static bool pattern_matches(const char *pattern, size_t m, const char *topic,
 	return p > m && t > n;
 }
 
-bool topic_passes(const char *filter, const char *topic, size_t n)
+bool topic_matches_filter(const char *filter, const char *topic, size_t n)
 {
 	bool passes = *filter == '\0' && topic_file_prefix(topic, n) == 0;
 

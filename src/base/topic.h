@@ -35,7 +35,7 @@ const char *topic_filter_warning(const char *filter);
 /* Returns whether the topic matches a pattern of the filter. An empty filter
  * matches everything except the keys of files. A message without a topic (n is
  * 0) matches only the empty filter. */
-bool topic_passes(const char *filter, const char *topic, size_t n);
+bool topic_matches_filter(const char *filter, const char *topic, size_t n);
 /* Returns whether each pattern of `filter` can match some key that `others`
  * matches too. */
 bool topic_filter_overlaps(const char *filter, const char *others);

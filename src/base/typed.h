@@ -27,7 +27,7 @@ const char *typed_encoding_fault(const char *p, size_t n);
 
 /* Returns the ASCII equivalent of the quote at p, and its size in *bytes.
  * Returns NUL if there is no quote. */
-char typed_quote(const char *p, size_t n, size_t *bytes);
+char typed_quote_to_ascii(const char *p, size_t n, size_t *bytes);
 /* Returns whether the text begins with a Unicode dash that resembles '-'. Word
  * processors turn the "--" of an option into such a dash. */
 bool typed_dash(const char *p, size_t n);

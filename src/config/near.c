@@ -47,7 +47,7 @@ static size_t edit_distance(const char *a, const char *b)
 	return row[n];
 }
 
-size_t near_edits(const char *typed, const char *name)
+size_t near_edit_distance(const char *typed, const char *name)
 {
 	char a[NAME_MAX_BYTES] = "", b[NAME_MAX_BYTES] = "";
 	size_t edits, i = 0;

@@ -7,6 +7,6 @@
 /* Returns the edit distance between `typed` and `name`, or SIZE_MAX if it is
  * too large for a typo. Ignores case, and everything except letters and
  * digits. */
-size_t near_edits(const char *typed, const char *name);
+size_t near_edit_distance(const char *typed, const char *name);
 
 #endif

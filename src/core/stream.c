@@ -75,7 +75,7 @@ static void emit_gaps(const struct gossip *g, const struct cursor *c,
 		v.last = gone.last;
 		absent = ranges_cut(&r->absent, &v);
 		e.evicted = !absent && c->begun;
-		e.claim = guarantee_claim(
+		e.claim = guarantee_classify_span(
 			g, r, absent ? since_ms - c->earlier_ms : since_ms, &v);
 		e.range = (struct range){ r->id, v.first, v.last };
 		c->put(c->ctx, &e);
@@ -97,7 +97,7 @@ static void emit_skipped_range(const struct cursor *c, const struct origin *r,
 static void emit_expected_range(const struct cursor *c, const struct origin *r,
 				uint64_t skipped)
 {
-	uint64_t head = timeline_head(&r->timeline).seq;
+	uint64_t head = timeline_newest_stamp(&r->timeline).seq;
 
 	if (r->kin.later != NULL && head > skipped && !c->old_client)
 		c->put(c->ctx,
@@ -112,7 +112,7 @@ static bool is_only_evicted_history(const struct gossip *g,
 				    const struct cursor *c,
 				    const struct origin *r)
 {
-	uint64_t head = timeline_head(&r->timeline).seq;
+	uint64_t head = timeline_newest_stamp(&r->timeline).seq;
 	struct span v;
 
 	if (r->held.n > 0 || head == 0 || (c->old_client && c->skips) ||
@@ -120,7 +120,8 @@ static bool is_only_evicted_history(const struct gossip *g,
 		return false;
 	return (c->fresh && !c->begun) ||
 	       (g->taken_since == 0 &&
-		head <= guarantee_start(g, r, c->since_ms - c->earlier_ms) &&
+		head <= guarantee_last_seq_before(
+				g, r, c->since_ms - c->earlier_ms) &&
 		!ranges_gap(&r->absent, 1, head, &v));
 }
 
@@ -130,12 +131,13 @@ static void report_run_gaps(const struct gossip *g, const struct cursor *c,
 			    const struct origin *r)
 {
 	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
-	uint64_t skipped = c->skips ? guarantee_start(g, r, since_ms) : 0;
+	uint64_t skipped =
+		c->skips ? guarantee_last_seq_before(g, r, since_ms) : 0;
 	bool irrelevant = is_only_evicted_history(g, c, r);
 	struct span missing;
 
 	if (!irrelevant ||
-	    ranges_gap(&r->covered, 1, timeline_head(&r->timeline).seq,
+	    ranges_gap(&r->covered, 1, timeline_newest_stamp(&r->timeline).seq,
 		       &missing))
 		emit_expected_range(c, r, skipped);
 	if (irrelevant)
@@ -200,7 +202,8 @@ static uint64_t end_of_history(const struct gossip *g, const struct cursor *c)
 	const struct stored *e = c->fresh ? NULL : g->store.first;
 
 	for (; e != NULL; e = e->next)
-		if (e->v.last > guarantee_start(g, e->run, c->since_ms))
+		if (e->v.last >
+		    guarantee_last_seq_before(g, e->run, c->since_ms))
 			return e->place - slice_count(&e->v);
 	return g->store.arrived;
 }
@@ -208,8 +211,8 @@ static uint64_t end_of_history(const struct gossip *g, const struct cursor *c)
 static bool has_message_after(const struct gossip *g, int64_t ms)
 {
 	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
-		if (timeline_head(&r->timeline).seq >
-		    guarantee_start(g, r, ms + 1))
+		if (timeline_newest_stamp(&r->timeline).seq >
+		    guarantee_last_seq_before(g, r, ms + 1))
 			return true;
 	return false;
 }
@@ -328,7 +331,8 @@ static void emit_messages(struct gossip *g, int64_t now_ms, struct cursor *c,
 
 		v.last = all->last;
 		if (v.batch->expires)
-			e.existed_ms = ages_existed(g, now_ms, &v, came_ms);
+			e.existed_ms = ages_earliest_known_time(g, now_ms, &v,
+								came_ms);
 		e.range.last = v.last;
 		e.offset = c->position - (int64_t)all->last;
 		c->put(c->ctx, &e);
@@ -471,8 +475,9 @@ static void emit_delivered_messages(struct gossip *g, struct cursor *c,
 	    origin_before(r)->revision > c->revision)
 		emit_expected_range(c, origin_before(r), 0);
 	if (r != NULL && c->skips &&
-	    v->first <= guarantee_start(g, r, c->since_ms))
-		emit_skipped_range(c, r, guarantee_start(g, r, c->since_ms));
+	    v->first <= guarantee_last_seq_before(g, r, c->since_ms))
+		emit_skipped_range(
+			c, r, guarantee_last_seq_before(g, r, c->since_ms));
 	emit_messages(g, now_ms, c, v, now_ms);
 }
 
@@ -493,7 +498,7 @@ void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e)
 {
 	struct slice v = sub_event_slice(e);
-	int64_t ms = ages_existed(&n->g, now_ms, &v, now_ms);
+	int64_t ms = ages_earliest_known_time(&n->g, now_ms, &v, now_ms);
 
 	e->existed_ms = earlier(e->existed_ms, ms);
 }
@@ -550,7 +555,7 @@ enum fate node_fate(struct node *n, struct range *r)
 				       ranges_has(&o->absent, r->first)
 			       ? FATE_LOST
 			       : FATE_GONE;
-	v = (struct span){ 1, timeline_head(&o->timeline).seq };
+	v = (struct span){ 1, timeline_newest_stamp(&o->timeline).seq };
 	return r->first <= v.last && cut_range_at_span_edge(r, v)
 		       ? FATE_WANTED
 		       : FATE_UNKNOWN;

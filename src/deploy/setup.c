@@ -72,9 +72,10 @@ int command_setup(const struct arguments *a)
 	struct about machine;
 
 	if (!signers_read(a->operands[0], true, &list) ||
-	    !trust_absolute(config, a->config, SYSTEM_CONFIG))
+	    !trust_make_absolute(config, a->config, SYSTEM_CONFIG))
 		return EXIT_WITH(EXIT_USAGE);
-	if (!trust_machine(config, &machine) || !write_signers(config, &list))
+	if (!trust_read_name_and_tags(config, &machine) ||
+	    !write_signers(config, &list))
 		return EXIT_WITH(EXIT_FAILED);
 	if (!run_has_services(config))
 		print_start_instructions(config);

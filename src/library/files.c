@@ -51,7 +51,7 @@ static struct value_result fetch_and_copy_file(struct file_call *f, int fd)
 static int run_file_operation(seedpeer *p, enum value_action action, int fd,
 			      struct file_call f)
 {
-	int rc = handle_check_unlimited(p);
+	int rc = handle_check_full_access(p);
 	char key[TOPIC_MAX + 1];
 	struct profile profile;
 	struct value_result r;
@@ -74,10 +74,11 @@ static int run_file_operation(seedpeer *p, enum value_action action, int fd,
 	value_client_free(f.client);
 	if (f.cancelled || (r.queued && p->stopped))
 		return failure(ECANCELED, "the call was cancelled");
-	/* Put the warning into r.reason, which makes values_conclude log it. */
+	/* Put the warning into r.reason, which makes values_result_to_errno log
+	 * it. */
 	if (r.queued)
 		r = value_failure(VALUE_OK, "%s", value_warning(&r));
-	return values_conclude(p, f.key, r, f.error);
+	return values_result_to_errno(p, f.key, r, f.error);
 }
 
 int seedpeer_put_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,

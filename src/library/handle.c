@@ -19,13 +19,13 @@ static void count_fork(void)
 
 static void init_library_once(void)
 {
-	guest_begin();
+	guest_enter_library_mode();
 	prepared = clofork_init() && pthread_atfork(NULL, NULL, count_fork) == 0
 			   ? crypto_init()
 			   : ERR_NOMEM;
 }
 
-int handle_prepare(void)
+int handle_init_library(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
@@ -80,11 +80,12 @@ int handle_check_running(const seedpeer *p)
 	return rc;
 }
 
-int handle_check_unlimited(const seedpeer *p)
+int handle_check_full_access(const seedpeer *p)
 {
 	int rc = handle_check_running(p);
 
-	if (p != NULL && rc == 0 && endpoint_is_limited(p->parts.run.endpoint))
+	if (p != NULL && rc == 0 &&
+	    endpoint_is_read_only(p->parts.run.endpoint))
 		return failure(EACCES, "this user may only read values");
 	return rc;
 }

@@ -6,10 +6,10 @@
 
 /* A handle is reference-counted, because an abandoned task may outlast
  * seedpeer_free. The last release frees the handle. */
-void life_retain(seedpeer *p);
-void life_release(seedpeer *p);
+void lifecycle_retain_handle(seedpeer *p);
+void lifecycle_release_handle(seedpeer *p);
 /* Does the final flush before a handle is freed, even if it was stopped. All
  * calls on a handle share one deadline. Returns 0 or -errno. */
-int life_last_flush(seedpeer *p);
+int lifecycle_final_flush(seedpeer *p);
 
 #endif

@@ -30,12 +30,12 @@ static struct value_client *acquire_value_client(seedpeer *p)
 		c = atomic_exchange(&p->parts.value_clients[i], NULL);
 	if (c == NULL)
 		c = value_client_new(&p->profile, p->parts.stop_fd);
-	value_client_allow_limited(c);
+	value_client_allow_read_only(c);
 	return c;
 }
 
-int values_conclude(seedpeer *p, const char *keys, struct value_result r,
-		    int error)
+int values_result_to_errno(seedpeer *p, const char *keys, struct value_result r,
+			   int error)
 {
 	static const int numbers[] = {
 		[VALUE_MISSING] = ENOENT,     [VALUE_INVALID] = EINVAL,
@@ -66,7 +66,7 @@ static int send_value_request(seedpeer *p, enum value_action action,
 					       : keys),
 		.data = data, .live = action == VALUE_LIST
 	};
-	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
+	int rc = action >= VALUE_PUT ? handle_check_full_access(p)
 				     : handle_check_running(p);
 	struct value_client *c = rc == 0 ? acquire_value_client(p) : NULL;
 	struct value_result r;
@@ -85,19 +85,19 @@ static int send_value_request(seedpeer *p, enum value_action action,
 	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
 		c = atomic_exchange(&p->parts.value_clients[i], c);
 	value_client_free(c);
-	return values_conclude(p, keys, r, rc);
+	return values_result_to_errno(p, keys, r, rc);
 }
 
 int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size)
 {
-	return values_perform(p, SEEDPEER_PUT, key,
-			      (struct bytes){ data, size }, NULL);
+	return values_run_operation(p, SEEDPEER_PUT, key,
+				    (struct bytes){ data, size }, NULL);
 }
 
 int seedpeer_delete(seedpeer *p, const char *key)
 {
-	return values_perform(p, SEEDPEER_DELETE, key, (struct bytes){ 0 },
-			      NULL);
+	return values_run_operation(p, SEEDPEER_DELETE, key,
+				    (struct bytes){ 0 }, NULL);
 }
 
 int seedpeer_get(seedpeer *p, const char *key, struct seedpeer_value **value)
@@ -147,8 +147,8 @@ int seedpeer_list(seedpeer *p, const char *patterns,
 	return rc < 0 ? rc : (int)n;
 }
 
-int values_perform(seedpeer *p, int operation, const char *keys,
-		   struct bytes data, char **json)
+int values_run_operation(seedpeer *p, int operation, const char *keys,
+			 struct bytes data, char **json)
 {
 	static const enum value_action actions[] = { [SEEDPEER_PUT] = VALUE_PUT,
 						     [SEEDPEER_DELETE] =
@@ -198,7 +198,7 @@ static void *follower_thread_main(void *follower)
 		r = value_client_follow(f->client, f->filter, queue_change, f,
 					f->parts->log);
 		if (r.status != VALUE_OK)
-			events_cut_off(events, r.reason);
+			events_add_cut_off(events, r.reason);
 	} while (poll(&(struct pollfd){ f->parts->stop_fd, POLLIN, 0 }, 1,
 		      RETRY_MS) <= 0);
 	return NULL;

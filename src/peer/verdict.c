@@ -31,7 +31,7 @@ int start_verdict(enum err e, struct buf *why)
 	return exit_status_of(e);
 }
 
-int post_verdict(int queuing, bool skipped_input, int confirming)
+int post_exit_status(int queuing, bool skipped_input, int confirming)
 {
 	if (queuing >= RPC_UNAVAILABLE)
 		return EXIT_UNREACHABLE;

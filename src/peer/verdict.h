@@ -13,6 +13,6 @@ int exit_status_of(enum err e);
 int start_verdict(enum err e, struct buf *why);
 /* Returns the exit status of `post`. `queuing` and `confirming` are the enum
  * rpc_status of its two steps. */
-int post_verdict(int queuing, bool skipped_input, int confirming);
+int post_exit_status(int queuing, bool skipped_input, int confirming);
 
 #endif

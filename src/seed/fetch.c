@@ -35,8 +35,8 @@ static enum err check_page(const struct fetch *f, uint32_t after,
 	return ERR_OK;
 }
 
-enum err fetch_list(const struct fetch *f, const struct config_seed *seed,
-		    struct waker *w)
+enum err fetch_list_from_seed(const struct fetch *f,
+			      const struct config_seed *seed, struct waker *w)
 {
 	int64_t timeout_ms = f->config->overlay.seed_timeout_ms;
 	struct message reply, request = { .type = MSG_GET_PEER_LIST };

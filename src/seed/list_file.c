@@ -103,7 +103,7 @@ static bool parse_member(char *line, struct member_record *m)
 }
 
 static enum err parse_list_file(const struct list_file *f, char *text,
-				list_file_taker *take, void *ctx)
+				list_file_callback *take, void *ctx)
 {
 	char *line = next_line(&text, MAGIC);
 	uint64_t version;
@@ -127,7 +127,7 @@ static enum err parse_list_file(const struct list_file *f, char *text,
 	return line != NULL ? ERR_OK : ERR_SYNTAX;
 }
 
-bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx)
+bool list_file_read(struct list_file *f, list_file_callback *take, void *ctx)
 {
 	struct buf text = { 0 };
 	enum err e = state_read(f->state, f->name, FILE_MAX, &text);

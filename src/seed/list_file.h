@@ -16,7 +16,7 @@
 
 struct list_file;
 
-typedef void list_file_taker(void *ctx, const struct member_record *m);
+typedef void list_file_callback(void *ctx, const struct member_record *m);
 
 /* Locks the directory seed-NAME in [seed] state_dir, and returns a handle for
  * its member list. Returns NULL if state_dir is not set, or, with a warning in
@@ -32,7 +32,7 @@ void list_file_close(struct list_file *f); /* accepts NULL */
 /* Passes each saved member to `take`, and returns whether a whole list was
  * read. A damaged file is renamed to NAME.bad. A newer release's file is not
  * overwritten afterwards. */
-bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx);
+bool list_file_read(struct list_file *f, list_file_callback *take, void *ctx);
 
 /* Collects a member for the next commit. */
 void list_file_add(struct list_file *f, const struct member_record *m);

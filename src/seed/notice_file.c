@@ -106,7 +106,7 @@ bool notice_file_find_pass(void *file, const struct key_id *id,
 
 	mutex_lock(&f->mu);
 	reload_if_changed_locked(f);
-	pass = notice_head_find(&f->head, id);
+	pass = notice_head_find_pass(&f->head, id);
 	if (pass != NULL)
 		*out = *pass;
 	mutex_unlock(&f->mu);
@@ -157,7 +157,7 @@ void notice_file_send(struct notice_file *f, struct talk *t,
 	/* Send the content only if the header lists the caller's key. Any other
 	 * key was installed by hand, and is newer than the notice. */
 	if (m.notice.serial > after &&
-	    notice_head_find(&f->head, &t->greeted.key) != NULL) {
+	    notice_head_find_pass(&f->head, &t->greeted.key) != NULL) {
 		m.notice.length = (uint32_t)f->seen.st_size;
 		fd = fcntl(f->fd, F_DUPFD_CLOEXEC, 0);
 		level = count_sent_notice_locked(f);

@@ -256,7 +256,7 @@ static bool fetch_seed_list(struct task *t, struct waker *w)
 	if (is_self)
 		return true;
 	if (e == ERR_OK)
-		e = fetch_list(&how, &t->source, w);
+		e = fetch_list_from_seed(&how, &t->source, w);
 	log_event(s->log, LOG_DEBUG, KIND_PLAIN, WAY_NONE, "recovery", NULL,
 		  "complete list of seed %s: %s", t->source.name, err_text(e));
 	r->fetched += e == ERR_OK;

@@ -108,14 +108,14 @@ bool slice_filter(struct slice *v, const char *filter)
 	if (*filter == '\0')
 		return true;
 	passes = literal ? same_topic(known, name)
-			 : topic_passes(filter, known.at, known.n);
+			 : topic_matches_filter(filter, known.at, known.n);
 	for (; seq <= v->last; seq++) {
 		struct plain_text topic = batch_topic(v->batch, seq);
 
 		if (literal ? same_topic(topic, name) != passes
 			    : !same_topic(topic, known) &&
-				      topic_passes(filter, topic.at, topic.n) !=
-					      passes)
+				      topic_matches_filter(filter, topic.at,
+							   topic.n) != passes)
 			break;
 	}
 	v->last = seq - 1;

@@ -20,7 +20,7 @@ struct file_ref_text file_ref_text(const struct file_ref *r);
 /* Accepts only what file_ref_text writes. */
 bool file_ref_parse(const void *text, size_t n, struct file_ref *out);
 
-static inline uint32_t file_pieces(uint64_t size)
+static inline uint32_t file_piece_count(uint64_t size)
 {
 	return (uint32_t)((size + PIECE_BYTES - 1) / PIECE_BYTES);
 }
@@ -32,15 +32,16 @@ static inline uint32_t file_piece_size(uint64_t size, uint32_t piece)
 	return rest < PIECE_BYTES ? (uint32_t)rest : PIECE_BYTES;
 }
 
-static inline size_t file_list_size(uint64_t size)
+static inline size_t file_piece_list_bytes(uint64_t size)
 {
-	return file_pieces(size) * sizeof(struct digest);
+	return file_piece_count(size) * sizeof(struct digest);
 }
 
-static inline bool file_has_list(const struct file_ref *r,
-				 const struct digest *list)
+static inline bool file_piece_list_matches(const struct file_ref *r,
+					   const struct digest *list)
 {
-	return digest_equal(digest_of(list, file_list_size(r->size)), r->id);
+	return digest_equal(digest_of(list, file_piece_list_bytes(r->size)),
+			    r->id);
 }
 
 #endif

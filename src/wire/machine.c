@@ -52,7 +52,7 @@ bool machine_next(struct bytes *rest, struct member_record *out)
 	return false;
 }
 
-struct record machines_total(struct bytes records)
+struct record machines_checksum_record(struct bytes records)
 {
 	for (struct record r; record_next(&records, &r);)
 		if (!is_machine_key(r.key) && r.data.n == HASH_BYTES)
@@ -60,8 +60,8 @@ struct record machines_total(struct bytes records)
 	return (struct record){ 0 };
 }
 
-bool machines_total_is_from(const struct record *total,
-			    const struct identity *id)
+bool machines_checksum_is_from(const struct record *total,
+			       const struct identity *id)
 {
 	return total->version != 0 && total->version == id->incarnation &&
 	       (total->writer.n == 0 ||

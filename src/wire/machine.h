@@ -25,11 +25,11 @@ struct machine_data machine_data(const struct addr *address, const char *tags);
  * false at the end. */
 bool machine_next(struct bytes *rest, struct member_record *out);
 /* Returns the MACHINES_TOTAL record, or a zeroed record if there is none. */
-struct record machines_total(struct bytes records);
+struct record machines_checksum_record(struct bytes records);
 /* Returns whether the daemon `id` wrote the MACHINES_TOTAL record. It compares
  * the address too, because two machines can start in the same millisecond. */
-bool machines_total_is_from(const struct record *total,
-			    const struct identity *id);
+bool machines_checksum_is_from(const struct record *total,
+			       const struct identity *id);
 /* Finds the machine of that name, and returns whether there is one. */
 bool machine_find(struct bytes records, const char *name,
 		  struct member_record *out);

@@ -73,7 +73,7 @@ static bool parse_index_header(struct bytes *b, struct file_ref *list)
 	return mirror_next_part(b, list) && list->size <= MIRROR_LIST_MAX;
 }
 
-size_t mirror_entries_at(struct bytes start)
+size_t mirror_entries_offset(struct bytes start)
 {
 	size_t n = start.n;
 	struct file_ref list;
@@ -99,7 +99,7 @@ bool mirror_open(struct bytes all, struct mirror_index *x)
 
 /* --- parsing and validating the entries --- */
 
-bool mirror_next(struct mirror_index *x, struct mirror_entry *e)
+bool mirror_next_entry(struct mirror_index *x, struct mirror_entry *e)
 {
 	size_t n = 0, length;
 	const char *head = consume_until(&x->entries, ' ', &n);
@@ -137,14 +137,14 @@ static const char *check_name(const struct level *in, const char *name)
 	return NULL;
 }
 
-const char *mirror_check(struct mirror_index x, const char **name)
+const char *mirror_validate_entries(struct mirror_index x, const char **name)
 {
 	struct level levels[MIRROR_DEPTH_MAX] = { { "", 0 } };
 	size_t depth = 1, count = 0;
 	struct mirror_entry e;
 	const char *why;
 
-	while (depth > 0 && mirror_next(&x, &e)) {
+	while (depth > 0 && mirror_next_entry(&x, &e)) {
 		struct level *in = &levels[depth - 1];
 
 		if (e.type == MIRROR_END) {
@@ -183,7 +183,7 @@ static size_t trim_trailing_chars(struct plain_text *t, const char *letters,
 	return n;
 }
 
-size_t mirror_folder_of(struct plain_text key)
+size_t mirror_folder_key_length(struct plain_text key)
 {
 	const size_t n = strlen(MIRROR_PARTS);
 	bool is_part =

@@ -60,21 +60,21 @@ void mirror_add_head(struct buf *b, struct bytes parts);
 bool mirror_has_magic(struct bytes start);
 /* Returns where the entries begin, or 0 if `start` does not begin an index. The
  * first MIRROR_HEAD_MAX bytes are enough. */
-size_t mirror_entries_at(struct bytes start);
+size_t mirror_entries_offset(struct bytes start);
 /* Verifies the header and the list of parts, and initializes the iterator *x.
  * Returns false if `all` is not an index. */
 bool mirror_open(struct bytes all, struct mirror_index *x);
 bool mirror_next_part(struct bytes *parts, struct file_ref *out);
 /* Reads the next entry into *e. Returns false at the end, and for an unknown or
  * malformed entry. */
-bool mirror_next(struct mirror_index *x, struct mirror_entry *e);
+bool mirror_next_entry(struct mirror_index *x, struct mirror_entry *e);
 /* Returns NULL if the entries form one tree of plain, distinct file names
  * within the limits. Otherwise returns an error message, and sets *name to the
  * bad entry's name or "". */
-const char *mirror_check(struct mirror_index x, const char **name);
+const char *mirror_validate_entries(struct mirror_index x, const char **name);
 
 /* If the key has the form FOLDER/@part/..., which names a large file of a
  * mirrored folder, returns the length of FOLDER. Otherwise returns 0. */
-size_t mirror_folder_of(struct plain_text key);
+size_t mirror_folder_key_length(struct plain_text key);
 
 #endif

@@ -167,8 +167,8 @@ void name_list_free(struct name_list *l)
 	buf_free(&l->entries);
 }
 
-enum name_claim name_list_claim(const struct name_list *l, const char *name,
-				const char *key)
+enum name_claim name_list_check_reservation(const struct name_list *l,
+					    const char *name, const char *key)
 {
 	const struct entry *v = (const void *)l->entries.data;
 	size_t n = strlen(name);

@@ -31,8 +31,8 @@ struct name_list name_list_parse(const char *text, size_t n);
 void name_list_free(struct name_list *l);
 /* Returns whether `name` is reserved, and if so, whether for `key`. `key` is a
  * public key in base64, or empty. */
-enum name_claim name_list_claim(const struct name_list *l, const char *name,
-				const char *key);
+enum name_claim name_list_check_reservation(const struct name_list *l,
+					    const char *name, const char *key);
 bool name_list_has_key(const struct name_list *l, const char *key);
 
 #endif

@@ -64,8 +64,8 @@ bool notice_head_parse(const char *text, struct notice_head *out)
 	return h.passes != NULL;
 }
 
-const struct member_key *notice_head_find(const struct notice_head *h,
-					  const struct key_id *id)
+const struct member_key *notice_head_find_pass(const struct notice_head *h,
+					       const struct key_id *id)
 {
 	for (size_t i = 0; i < h->pass_count; i++)
 		if (key_id_equal(&h->passes[i].id, id))

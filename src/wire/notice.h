@@ -35,8 +35,8 @@ struct member_key notice_pass_of(const struct member_key *key);
  * zeroes *out. */
 bool notice_head_parse(const char *text, struct notice_head *out);
 /* Returns the key in h->passes that has this id, or NULL. */
-const struct member_key *notice_head_find(const struct notice_head *h,
-					  const struct key_id *id);
+const struct member_key *notice_head_find_pass(const struct notice_head *h,
+					       const struct key_id *id);
 void notice_head_free(struct notice_head *h);
 
 #endif

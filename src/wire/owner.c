@@ -27,7 +27,7 @@ void owner_init(struct owner *o, const uint8_t secret[KEY_BYTES])
 	o->name = derive_owner_name(o->public_key);
 }
 
-bool owner_has(const struct owner_name *name, struct plain_text key)
+bool owner_owns_key(const struct owner_name *name, struct plain_text key)
 {
 	struct plain_text owner = key_owner(key);
 
@@ -41,7 +41,8 @@ static void hash_record(const struct record *r, uint8_t out[HASH_FULL_BYTES])
 		  out);
 }
 
-void owner_seal(const struct owner *o, const struct record *r, struct buf *out)
+void owner_sign_record(const struct owner *o, const struct record *r,
+		       struct buf *out)
 {
 	uint8_t hash[HASH_FULL_BYTES], signature[SIGNATURE_BYTES];
 
@@ -52,7 +53,7 @@ void owner_seal(const struct owner *o, const struct record *r, struct buf *out)
 	buf_add(out, signature, sizeof signature);
 }
 
-bool owner_has_sealed(const struct record *r)
+bool owner_verify_record(const struct record *r)
 {
 	uint8_t hash[HASH_FULL_BYTES];
 	const uint8_t *public_key;
@@ -63,7 +64,7 @@ bool owner_has_sealed(const struct record *r)
 	public_key = r->encoded.at + r->encoded.n + SEAL_HEAD_BYTES;
 	name = derive_owner_name(public_key);
 	hash_record(r, hash);
-	return owner_has(&name, r->key) &&
+	return owner_owns_key(&name, r->key) &&
 	       sign_is_by(public_key, hash, sizeof hash,
 			  public_key + KEY_BYTES);
 }

@@ -19,12 +19,13 @@ struct owner {
  * after use. */
 void owner_init(struct owner *o, const uint8_t secret[KEY_BYTES]);
 /* Returns whether the key or the name of a file belongs to this owner. */
-bool owner_has(const struct owner_name *name, struct plain_text key);
+bool owner_owns_key(const struct owner_name *name, struct plain_text key);
 /* Signs the record, and appends the seal (public key and signature) to `out`.
  * The record must not point into `out`, which may be reallocated. */
-void owner_seal(const struct owner *o, const struct record *r, struct buf *out);
+void owner_sign_record(const struct owner *o, const struct record *r,
+		       struct buf *out);
 /* Returns whether the record has a valid signature by the owner that its key
  * names. */
-bool MUST_CHECK owner_has_sealed(const struct record *r);
+bool MUST_CHECK owner_verify_record(const struct record *r);
 
 #endif

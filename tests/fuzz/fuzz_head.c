@@ -21,7 +21,7 @@ static void check(const char *text, const struct notice_head *h)
 	assert_true(h->serial > 0);
 	buf_fmt(&b, NOTICE_HEADER "%llu\n", (unsigned long long)h->serial);
 	for (size_t i = 0; i < h->pass_count; i++) {
-		assert_non_null(notice_head_find(h, &h->passes[i].id));
+		assert_non_null(notice_head_find_pass(h, &h->passes[i].id));
 		base64_encode(h->passes[i].secret, KEY_BYTES, pass);
 		buf_fmt(&b, "pass %s\n", pass);
 	}

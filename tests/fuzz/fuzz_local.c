@@ -178,7 +178,7 @@ static void serve_values(void)
 {
 	struct values *v = world.member.values;
 
-	if (v->queue == NULL || writes_work(v))
+	if (v->queue == NULL || writes_execute_next(v))
 		play();
 }
 
@@ -283,13 +283,13 @@ static void run_client(void)
 					       .checkpoint = profile.since_last,
 					       .ready = ignore });
 	client = client_new(&world.member);
-	link = client_link(client);
+	link = client_connection(client);
 	link->receive = profile.subscribes;
 	link->since_ms = START_MS;
 	while (world.script.n > 0) {
 		if (link->conn.fd < 0 && attach(link)) {
 			link->resumes = true;
-			client_begin(client);
+			client_on_connected(client);
 		} else {
 			play();
 		}

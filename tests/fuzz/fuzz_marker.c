@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct reserved r;
 
 	put_file("daemon-0", data, size);
-	r = marker_check(profile_of(&options), &options.config);
+	r = marker_find_reserved(profile_of(&options), &options.config);
 	assert_int_equal(r.marked, size > 0);
 	assert_int_equal(r.port, file || has_line(in, "port=5001"));
 	assert_int_equal(r.name, file || has_line(in, "peer.name=web"));

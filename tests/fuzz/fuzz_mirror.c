@@ -19,9 +19,9 @@ static void check(struct mirror_index x)
 	const char *name;
 	int depth = 1;
 
-	if (mirror_check(x, &name) != NULL)
+	if (mirror_validate_entries(x, &name) != NULL)
 		return;
-	for (struct mirror_entry e; mirror_next(&rest, &e);) {
+	for (struct mirror_entry e; mirror_next_entry(&rest, &e);) {
 		assert_in_range(depth, 1, MIRROR_DEPTH_MAX);
 		depth += (e.type == MIRROR_FOLDER) - (e.type == MIRROR_END);
 		assert_int_equal(*e.name == '\0', e.type == MIRROR_END);
@@ -40,7 +40,8 @@ static void check(struct mirror_index x)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	size_t n = mirror_folder_of((struct plain_text){ (void *)data, size });
+	size_t n = mirror_folder_key_length(
+		(struct plain_text){ (void *)data, size });
 	struct buf list = { 0 }, head = { 0 };
 	struct bytes in = { data, size };
 	struct mirror_index x;
@@ -49,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		assert_memory_equal(data + n, MIRROR_PARTS,
 				    strlen(MIRROR_PARTS));
 	if (mirror_open(in, &x)) {
-		assert_int_equal(mirror_entries_at(in), size - x.entries.n);
+		assert_int_equal(mirror_entries_offset(in), size - x.entries.n);
 		check(x);
 	}
 	for (struct file_ref part = { 0 }; part.size < 3; part.size++) {

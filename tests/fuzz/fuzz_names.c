@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct name_list l = name_list_parse((const char *)data, size), longer;
 	struct buf text = { 0 };
 
-	if (name_list_claim(&l, "office", KEY) == NAME_PROVEN) {
+	if (name_list_check_reservation(&l, "office", KEY) == NAME_PROVEN) {
 		assert_null(l.fault);
 		assert_true(name_list_has_key(&l, KEY));
 		assert_non_null(memmem(data, size, KEY, strlen(KEY)));
@@ -25,11 +25,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	buf_add(&text, data, size);
 	buf_str(&text, "\nOffice " KEY);
 	longer = name_list_parse(text.data, text.len);
-	assert_int_equal(name_list_claim(&longer, "office", ""), NAME_UNPROVEN);
+	assert_int_equal(name_list_check_reservation(&longer, "office", ""),
+			 NAME_UNPROVEN);
 	if (l.fault == NULL && text.len <= NAME_LIST_MAX) {
 		assert_int_equal(longer.count, l.count + 1);
-		assert_int_equal(name_list_claim(&longer, "office", KEY),
-				 NAME_PROVEN);
+		assert_int_equal(
+			name_list_check_reservation(&longer, "office", KEY),
+			NAME_PROVEN);
 	}
 	name_list_free(&l);
 	name_list_free(&longer);

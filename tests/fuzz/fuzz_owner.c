@@ -79,11 +79,12 @@ static void check_table(void)
 		struct bytes all = { v->encoded, value_size(v, true) };
 		struct record r = first_record(all);
 
-		assert_false(record_is_stray(&r));
+		assert_false(record_is_unstorable(&r));
 		assert_int_equal(v->sealed, is_owned_key(r.key));
 		if (!v->sealed)
 			continue;
-		assert_true(owner_has(&owner.name, r.key) && genuine.len > 0);
+		assert_true(owner_owns_key(&owner.name, r.key) &&
+			    genuine.len > 0);
 		assert_non_null(
 			memmem(genuine.data, genuine.len, all.at, all.n));
 	}
@@ -183,12 +184,12 @@ static void start_daemon(struct bytes rows)
 	t = node_values(f->node);
 	checked = with_seals = 0;
 	for (struct record r; record_next(&rows, &r);)
-		if (!dropped_take_row(&v, t, &r))
+		if (!dropped_reject_row(&v, t, &r))
 			assert_int_not_equal(
 				table_merge(t, &r, TABLE_UNLIMITED, &stored),
 				ERR_FULL);
-		else if (is_owned_key(r.key) && table_would_take(t, &r))
-			assert_true(doubts_have(&t->doubts, r.key));
+		else if (is_owned_key(r.key) && table_would_accept(t, &r))
+			assert_true(doubts_contain(&t->doubts, r.key));
 	dropped_free(&v.dropped);
 	for (uint8_t i = 0; i < LINKS; i++)
 		(void)request_as(f,

@@ -30,13 +30,14 @@ static size_t count(const char *text, const char *word)
 static void try_times(const char *times)
 {
 	int64_t before_ms = 5001;
-	struct post_dating d = { 1000, 9000, .last_wall_ms = before_ms - 1 };
+	struct post_timestamps d = { 1000, 9000,
+				     .last_wall_ms = before_ms - 1 };
 	size_t lines = post_times_count(times);
 
 	assert_true(lines > 0);
-	post_dating_begin(&d, times);
+	post_timestamps_begin(&d, times);
 	while (lines-- > 0) {
-		int64_t ms = post_dating_next(&d);
+		int64_t ms = post_timestamps_next(&d);
 
 		assert_in_range(ms, before_ms, 9000);
 		before_ms = ms;

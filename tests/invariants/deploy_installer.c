@@ -47,7 +47,7 @@ static void begin_call(const struct target_state *r)
 
 static bool is_attempt_final(const struct target_state *r)
 {
-	return record_is_final(r, r->attempt.release.serial);
+	return record_is_retry_forbidden(r, r->attempt.release.serial);
 }
 
 static void check_record(const struct target_state *r)
@@ -117,7 +117,7 @@ static void check_advance(const struct target_state *r)
 static void check_rollback(const struct target_state *r)
 {
 	const char *suffix = strrchr(r->result.error, ';');
-	bool outage = r->result.blame == BLAME_LINE;
+	bool outage = r->result.blame == BLAME_NETWORK;
 
 	INVARIANT(r->phase == PHASE_IDLE);
 	if (*r->cause == '\0') {
@@ -241,7 +241,7 @@ enum release_outcome __wrap_install_release(struct installer *in,
 	check_record(r);
 	INVARIANT(r->phase == seen.phase && r->phase != PHASE_STAGE);
 	INVARIANT((outcome == OUTCOME_FINAL) ==
-		  record_is_final(r, release->serial));
+		  record_is_retry_forbidden(r, release->serial));
 	if (outcome == OUTCOME_INSTALLED)
 		INVARIANT(r->result.serial == release->serial);
 	else

@@ -4,19 +4,20 @@
 #include "deploy/pure/survey.h"
 #include "invariants/invariant.h"
 
-WRAP(offer_note);
+WRAP(offer_record_outcome);
 WRAP(offer_reports_progress);
-WRAP(survey_judge);
-WRAP(wave_last);
-WRAP(wave_next);
+WRAP(survey_compute_verdicts);
+WRAP(wave_offer_to_all);
+WRAP(wave_offer_to_next);
 
 /* An unsuccessful try is followed by a pause. An installation makes the
  * releases due that have failed while it was waiting. */
-void __wrap_offer_note(struct offer *o, enum release_outcome outcome,
-		       struct offer *list, int64_t now_ms)
+void __wrap_offer_record_outcome(struct offer *o, enum release_outcome outcome,
+				 struct offer *list, int64_t now_ms)
 {
-	__real_offer_note(o, outcome, list, now_ms);
-	INVARIANT(o->outcome == outcome && o->backlog == offer_backlog(list));
+	__real_offer_record_outcome(o, outcome, list, now_ms);
+	INVARIANT(o->outcome == outcome &&
+		  o->backlog == offer_newest_stable_serial(list));
 	if (outcome != OUTCOME_INSTALLED) {
 		INVARIANT(o->retry.due_ms > now_ms &&
 			  o->retry.due_ms <= now_ms + PAUSE_MAX_MS);
@@ -51,30 +52,31 @@ static size_t count_offered(const struct machine *m, size_t count)
 }
 
 /* A wave has at most `size` machines, none of them from an earlier wave. */
-size_t __wrap_wave_next(struct machine *m, size_t count, size_t size,
-			bool or_absent, struct buf *line)
+size_t __wrap_wave_offer_to_next(struct machine *m, size_t count, size_t size,
+				 bool or_absent, struct buf *line)
 {
 	size_t before = count_offered(m, count);
-	size_t n = __real_wave_next(m, count, size, or_absent, line);
+	size_t n = __real_wave_offer_to_next(m, count, size, or_absent, line);
 
 	INVARIANT(n <= size && count_offered(m, count) == before + n);
 	return n;
 }
 
 /* The last wave has every machine, and passes over no absent one. */
-void __wrap_wave_last(struct machine *m, size_t count, bool stable,
-		      struct buf *line)
+void __wrap_wave_offer_to_all(struct machine *m, size_t count, bool stable,
+			      struct buf *line)
 {
-	__real_wave_last(m, count, stable, line);
+	__real_wave_offer_to_all(m, count, stable, line);
 	for (size_t i = 0; i < count; i++)
 		INVARIANT(m[i].offered && !(m[i].absent && m[i].passed_over));
 }
 
 /* The totals of a key survey agree with its rows. */
-struct survey_result __wrap_survey_judge(const struct key_survey *s,
-					 const struct key_notice *issued)
+struct survey_result
+__wrap_survey_compute_verdicts(const struct key_survey *s,
+			       const struct key_notice *issued)
 {
-	struct survey_result r = __real_survey_judge(s, issued);
+	struct survey_result r = __real_survey_compute_verdicts(s, issued);
 	size_t of[VERDICTS] = { 0 };
 
 	for (size_t i = 0; i < r.count; i++)

@@ -8,9 +8,9 @@
 
 #include <errno.h>
 
-WRAP(surplus_review);
-WRAP(file_batch_find_opener);
-WRAP(room_review);
+WRAP(surplus_start_eviction);
+WRAP(file_batch_find_relayed);
+WRAP(room_recheck_folders);
 
 /* Sums over all blobs, to compare with the counters of the catalog. */
 struct totals {
@@ -87,7 +87,7 @@ static void check_download(const struct blob *b)
 	if (d->has_hashes || b->batch != NULL)
 		INVARIANT(d->pieces.size == b->ref.size);
 	else
-		INVARIANT(d->pieces.size == file_list_size(b->ref.size));
+		INVARIANT(d->pieces.size == file_piece_list_bytes(b->ref.size));
 }
 
 /* A folder is whole exactly if none of its parts is missing. */
@@ -179,7 +179,7 @@ static void check_batch(const struct file_batch *t)
 	INVARIANT(large <= t->lan_taken);
 }
 
-void __wrap_surplus_review(struct content *c)
+void __wrap_surplus_start_eviction(struct content *c)
 {
 	struct totals sum = check_blobs(c);
 
@@ -202,20 +202,20 @@ void __wrap_surplus_review(struct content *c)
 		INVARIANT(c->used == sum.charged);
 		INVARIANT(c->batch_count == 0 && !c->room.dropping);
 	}
-	__real_surplus_review(c);
+	__real_surplus_start_eviction(c);
 }
 
 /* At the start of a pass, the uplink counts as full only if there is a
  * download. */
-const struct blob *__wrap_file_batch_find_opener(const struct content *c,
-						 int64_t now_ms)
+const struct blob *__wrap_file_batch_find_relayed(const struct content *c,
+						  int64_t now_ms)
 {
 	const struct blob *b = c->saturated ? c->blobs : NULL;
 
 	while (b != NULL && b->download == NULL)
 		b = b->next;
 	INVARIANT(!c->saturated || b != NULL);
-	return __real_file_batch_find_opener(c, now_ms);
+	return __real_file_batch_find_relayed(c, now_ms);
 }
 
 /* A blob is refused if all of its keys are. While any key is refused,
@@ -248,13 +248,13 @@ static void check_refusals(const struct content *c)
 }
 
 /* A review that runs out of memory leaves the refusals incomplete. */
-void __wrap_room_review(struct content *c)
+void __wrap_room_recheck_folders(struct content *c)
 {
 	int64_t before_ms = c->room.review_ms;
 	int error = errno;
 
 	errno = 0;
-	__real_room_review(c);
+	__real_room_recheck_folders(c);
 	INVARIANT(c->room.review_ms != 0);
 	if (c->room.review_ms != before_ms && errno != ENOMEM)
 		check_refusals(c);

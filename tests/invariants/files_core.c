@@ -8,7 +8,7 @@
 
 WRAP(pieces_verify);
 WRAP(search_next);
-WRAP(pace_deliver);
+WRAP(pace_record_delivery);
 
 static uint64_t bytes_of_pieces(const struct pieces *p, const uint8_t *bits)
 {
@@ -31,7 +31,7 @@ void __wrap_pieces_verify(struct pieces *p, uint32_t piece, bool correct)
 		return;
 	verified = bytes_of_pieces(p, p->have);
 	begun = bytes_of_pieces(p, p->begun);
-	INVARIANT(p->verified == file_pieces(verified));
+	INVARIANT(p->verified == file_piece_count(verified));
 	INVARIANT(verified <= p->held && p->held <= begun);
 	INVARIANT((p->open.len == 0) == (verified == begun));
 }
@@ -62,11 +62,11 @@ enum search_step __wrap_search_next(struct search *s,
 }
 
 /* Only bytes that count as outstanding are delivered. */
-void __wrap_pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes)
+void __wrap_pace_record_delivery(struct pace *p, int64_t now_ms, uint32_t bytes)
 {
 	uint64_t before = p->outstanding;
 
-	__real_pace_deliver(p, now_ms, bytes);
+	__real_pace_record_delivery(p, now_ms, bytes);
 	INVARIANT(bytes <= before && p->outstanding == before - bytes);
 	INVARIANT(p->probed || bytes < BLOCK_BYTES);
 }

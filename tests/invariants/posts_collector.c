@@ -12,7 +12,7 @@ WRAP(pending_close);
 WRAP(collector_stop);
 WRAP(post_turn_begin);
 WRAP(post_turn_end);
-WRAP(post_note_verdict);
+WRAP(post_record_verdict);
 WRAP(post_program_run);
 
 static atomic_int open_jobs;
@@ -85,7 +85,8 @@ void __wrap_post_turn_end(struct post_handler *h, const struct post_batch *b,
 	__real_post_turn_end(h, b, verdict, now_ms);
 	INVARIANT(h->hang_count <= POST_HANGS_MAX);
 	if (post_batch_count(b) > 0)
-		INVARIANT(post_has_hung(h, b) == (verdict == ANSWER_TIMEOUT));
+		INVARIANT(post_batch_has_hung(h, b) ==
+			  (verdict == ANSWER_TIMEOUT));
 	stored_before = h->stored;
 	rejected_before = h->rejected;
 }
@@ -113,13 +114,13 @@ static void check_answer(const struct post_handler *h,
 	}
 }
 
-void __wrap_post_note_verdict(struct post_handler *h,
-			      const struct post_batch *b,
-			      enum answer_verdict verdict, int64_t now_ms)
+void __wrap_post_record_verdict(struct post_handler *h,
+				const struct post_batch *b,
+				enum answer_verdict verdict, int64_t now_ms)
 {
 	if (has_job)
 		check_answer(h, job_of(b));
-	__real_post_note_verdict(h, b, verdict, now_ms);
+	__real_post_record_verdict(h, b, verdict, now_ms);
 }
 
 /* Each post that a turn passes was stored or set aside. Only a turn that pauses

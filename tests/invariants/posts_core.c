@@ -8,10 +8,10 @@
 WRAP(post_window_add);
 WRAP(post_window_take_oldest);
 WRAP(post_window_reset);
-WRAP(post_search_judge);
-WRAP(post_search_skip);
-WRAP(post_arrivals_note);
-WRAP(post_arrivals_take);
+WRAP(post_search_apply_result);
+WRAP(post_search_skip_rejected);
+WRAP(post_arrivals_record);
+WRAP(post_arrivals_consume);
 
 #define RECOUNT_MAX 64 /* a longer list of arrivals is not summed up */
 
@@ -62,11 +62,11 @@ static void check_progress(const struct post_search *old,
 
 /* A stored post proves that the handler works, and narrows the range that
  * contains the bad post. */
-enum post_next __wrap_post_search_judge(struct post_search *s,
-					struct post_trial t)
+enum post_next __wrap_post_search_apply_result(struct post_search *s,
+					       struct post_run_result t)
 {
 	struct post_search old = *s;
-	enum post_next next = __real_post_search_judge(s, t);
+	enum post_next next = __real_post_search_apply_result(s, t);
 
 	check_progress(&old, s, t.stored);
 	INVARIANT(s->streak == old.streak + t.stored);
@@ -76,11 +76,11 @@ enum post_next __wrap_post_search_judge(struct post_search *s,
 }
 
 /* The search starts afresh after a post is set aside. */
-enum post_next __wrap_post_search_skip(struct post_search *s,
-				       enum post_blame blame)
+enum post_next __wrap_post_search_skip_rejected(struct post_search *s,
+						enum post_blame blame)
 {
 	struct post_search old = *s;
-	enum post_next next = __real_post_search_skip(s, blame);
+	enum post_next next = __real_post_search_skip_rejected(s, blame);
 
 	check_progress(&old, s, 1);
 	INVARIANT(s->span == 0 && s->streak == 0 && s->step > 0);
@@ -106,18 +106,18 @@ static void check_arrivals(const struct post_arrivals *a, size_t unread)
 	INVARIANT(bytes == unread);
 }
 
-void __wrap_post_arrivals_note(struct post_arrivals *a, size_t unread,
-			       int64_t now_ms)
+void __wrap_post_arrivals_record(struct post_arrivals *a, size_t unread,
+				 int64_t now_ms)
 {
-	__real_post_arrivals_note(a, unread, now_ms);
+	__real_post_arrivals_record(a, unread, now_ms);
 	check_arrivals(a, unread);
 }
 
-struct post_arrival __wrap_post_arrivals_take(struct post_arrivals *a,
-					      size_t bytes)
+struct post_arrival __wrap_post_arrivals_consume(struct post_arrivals *a,
+						 size_t bytes)
 {
 	size_t unread = a->unread;
-	struct post_arrival taken = __real_post_arrivals_take(a, bytes);
+	struct post_arrival taken = __real_post_arrivals_consume(a, bytes);
 
 	check_arrivals(a, unread - taken.bytes);
 	return taken;

@@ -10,12 +10,12 @@ WRAP(post_queue_release);
 WRAP(post_queue_describe);
 WRAP(post_queue_remove);
 WRAP(post_queues_join);
-WRAP(post_may_reuse);
+WRAP(post_may_reuse_connection);
 WRAP(post_deliver);
-WRAP(post_receive);
-WRAP(post_measure);
-WRAP(post_pace_after);
-WRAP(post_excess);
+WRAP(post_receive_answer);
+WRAP(post_measure_round_trip);
+WRAP(post_schedule_next_attempt);
+WRAP(post_bytes_to_trim);
 
 /* Counts releases and ended calls, either of which may make a queue urgent. */
 static unsigned accesses;
@@ -40,8 +40,9 @@ static void check_queue(const struct post_queue *q)
 		q->head.seq ==
 		(waiting_posts(&q->at) == 0 ? 0 : q->at.handled.mark.seq + 1));
 	INVARIANT(q->held ||
-		  (post_is_same(q->at.last.mark, q->spool.at.last.mark) &&
-		   post_is_same(q->at.handled.mark, q->spool.at.handled.mark)));
+		  (post_mark_equal(q->at.last.mark, q->spool.at.last.mark) &&
+		   post_mark_equal(q->at.handled.mark,
+				   q->spool.at.handled.mark)));
 	INVARIANT(q->fault_ms == 0 || q->fault != NULL);
 	if (q->spool.id.is_rejected)
 		INVARIANT(q->outcome == POST_REFUSED && !q->has_fresh_outcome);
@@ -118,13 +119,13 @@ void __wrap_post_queues_join(struct member *me)
 	INVARIANT(all == NULL || (all->count == 0 && all->waiting == 0));
 }
 
-/* A sender thread calls post_may_reuse before its first batch. */
-bool __wrap_post_may_reuse(const struct post_delivery *d)
+/* A sender thread calls post_may_reuse_connection before its first batch. */
+bool __wrap_post_may_reuse_connection(const struct post_delivery *d)
 {
 	self = (const void *)((const char *)d -
 			      offsetof(struct post_sender, delivery));
 	INVARIANT(self->window.count == 0);
-	return __real_post_may_reuse(d);
+	return __real_post_may_reuse_connection(d);
 }
 
 /* An urgent batch resets the backoff, and ends the queue's urgency unless
@@ -149,22 +150,23 @@ enum post_outcome __wrap_post_deliver(struct post_delivery *d,
 	return step.outcome;
 }
 
-bool __wrap_post_receive(struct post_delivery *d, int64_t patience_ms,
-			 enum post_outcome *outcome)
+bool __wrap_post_receive_answer(struct post_delivery *d, int64_t patience_ms,
+				enum post_outcome *outcome)
 {
 	step.newest = self->window.flights[self->window.oldest].newest;
-	step.has_outcome = __real_post_receive(d, patience_ms, outcome);
+	step.has_outcome = __real_post_receive_answer(d, patience_ms, outcome);
 	step.lost_connection = !step.has_outcome;
 	step.outcome = *outcome;
 	return step.has_outcome;
 }
 
-struct post_trip __wrap_post_measure(struct post_delivery *d, int64_t began_ms)
+struct post_trip __wrap_post_measure_round_trip(struct post_delivery *d,
+						int64_t began_ms)
 {
-	struct post_trip trip = __real_post_measure(d, began_ms);
+	struct post_trip trip = __real_post_measure_round_trip(d, began_ms);
 
 	step.took_ms = trip.took_ms;
-	step.has_rival = post_queue_has_rival(self->queue);
+	step.has_rival = post_queue_must_yield(self->queue);
 	return trip;
 }
 
@@ -192,13 +194,14 @@ static void check_outcome(const struct post_sender *s, struct post_attempt a)
 	}
 }
 
-/* A sender thread calls post_pace_after at the end of each attempt. */
-struct post_pace __wrap_post_pace_after(struct post_pace p,
-					struct post_attempt a)
+/* A sender thread calls post_schedule_next_attempt at the end of each attempt.
+ */
+struct post_pace __wrap_post_schedule_next_attempt(struct post_pace p,
+						   struct post_attempt a)
 {
 	if (step.has_outcome && !self->delivery.cancelled(self->queue))
 		check_outcome(self, a);
-	p = __real_post_pace_after(p, a);
+	p = __real_post_schedule_next_attempt(p, a);
 	step.has_ended = true;
 	step.attempt = a;
 	step.probe_ms = p.probe_ms;
@@ -221,11 +224,12 @@ static void check_sender(const struct post_sender *s)
 	}
 }
 
-/* A sender thread calls post_excess at the start of each pass of its loop. */
-long long __wrap_post_excess(const struct post_space *space)
+/* A sender thread calls post_bytes_to_trim at the start of each pass of its
+ * loop. */
+long long __wrap_post_bytes_to_trim(const struct post_space *space)
 {
 	if (self != NULL)
 		check_sender(self);
 	step = (struct step_events){ 0 };
-	return __real_post_excess(space);
+	return __real_post_bytes_to_trim(space);
 }

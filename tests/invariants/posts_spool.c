@@ -41,7 +41,7 @@ bool __wrap_spool_add(struct spool *s, struct posting p)
 {
 	long long last = s->at.last.mark.seq;
 	size_t key_count = s->key_count;
-	bool is_repeat = spool_has(s, p.key);
+	bool is_repeat = spool_has_key(s, p.key);
 	bool ok = check_spool(s, __real_spool_add(s, p));
 
 	if (!ok || is_repeat) {
@@ -51,7 +51,7 @@ bool __wrap_spool_add(struct spool *s, struct posting p)
 	INVARIANT(s->at.last.mark.seq > last && !s->has_gap);
 	INVARIANT(s->at.noted >= s->at.handled.mark.seq);
 	INVARIANT(p.key == 0 ||
-		  (s->key_count > key_count && spool_has(s, p.key)));
+		  (s->key_count > key_count && spool_has_key(s, p.key)));
 	return ok;
 }
 

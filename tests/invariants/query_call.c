@@ -9,14 +9,14 @@
 
 WRAP(call_open);
 WRAP(call_is_alive);
-WRAP(call_ask);
-WRAP(call_query);
+WRAP(call_query_on_connection);
+WRAP(call_query_member);
 WRAP(call_dial);
-WRAP(outcome_judge);
-WRAP(outcome_judge_receipt);
-WRAP(receipt_ask);
+WRAP(outcome_for_applied);
+WRAP(outcome_for_receipt);
+WRAP(receipt_poll_member);
 
-/* The events of this thread's current receipt_ask. */
+/* The events of this thread's current receipt_poll_member. */
 static _Thread_local struct events {
 	bool port_may_be_open, last_dial_failed;
 	bool pinged;   /* The member was too old, and got a query instead. */
@@ -69,11 +69,12 @@ static void check_answer(const struct request *q, const struct member_result *r)
 	}
 }
 
-void __wrap_call_ask(const struct caller *c, struct query_connection *k,
-		     struct member_result *r)
+void __wrap_call_query_on_connection(const struct caller *c,
+				     struct query_connection *k,
+				     struct member_result *r)
 {
 	INVARIANT(k->usable && !k->declined);
-	__real_call_ask(c, k, r);
+	__real_call_query_on_connection(c, k, r);
 	check_answer(c->request, r);
 	INVARIANT(r->previous == k->offer.previous);
 	if (r->outcome == OUTCOME_OK)
@@ -88,11 +89,11 @@ void __wrap_call_ask(const struct caller *c, struct query_connection *k,
 		INVARIANT(k->stale);
 }
 
-void __wrap_call_query(struct caller *c, struct waker *w,
-		       struct member_result *r)
+void __wrap_call_query_member(struct caller *c, struct waker *w,
+			      struct member_result *r)
 {
 	seen.pinged = true;
-	__real_call_query(c, w, r);
+	__real_call_query_member(c, w, r);
 	if (c->request->name != NULL)
 		check_answer(c->request, r);
 }
@@ -116,12 +117,13 @@ static void remember_view(const struct msg_view *v)
 	seen.waiting = v->waiting;
 }
 
-struct judgement __wrap_outcome_judge(const struct msg_view *v,
-				      const struct record *stamp,
-				      const struct member_record *listed,
-				      bool selected)
+struct judgement __wrap_outcome_for_applied(const struct msg_view *v,
+					    const struct record *stamp,
+					    const struct member_record *listed,
+					    bool selected)
 {
-	struct judgement j = __real_outcome_judge(v, stamp, listed, selected);
+	struct judgement j =
+		__real_outcome_for_applied(v, stamp, listed, selected);
 
 	remember_view(v);
 	if (j.outcome == OUTCOME_APPLIED && (!v->unchanged || v->says_winner))
@@ -129,13 +131,13 @@ struct judgement __wrap_outcome_judge(const struct msg_view *v,
 	return j;
 }
 
-struct judgement
-__wrap_outcome_judge_receipt(const struct msg_view *v,
-			     const struct msg_look *look,
-			     const struct member_record *listed, bool machine)
+struct judgement __wrap_outcome_for_receipt(const struct msg_view *v,
+					    const struct msg_look *look,
+					    const struct member_record *listed,
+					    bool machine)
 {
 	remember_view(v);
-	return __real_outcome_judge_receipt(v, look, listed, machine);
+	return __real_outcome_for_receipt(v, look, listed, machine);
 }
 
 /* A success covers every message and every key of the request, and a failed
@@ -186,9 +188,9 @@ static void check_receipt(const struct caller *c, const struct member_result *r)
 		check_counts(c, r);
 }
 
-void __wrap_receipt_ask(struct caller *c, struct waker *w,
-			struct dial_status *p, int64_t until_ms,
-			struct member_result *r)
+void __wrap_receipt_poll_member(struct caller *c, struct waker *w,
+				struct dial_status *p, int64_t until_ms,
+				struct member_result *r)
 {
 	const struct request *q = c->request;
 	/* round.c, the only caller, passes the dial_status of a task. */
@@ -196,12 +198,13 @@ void __wrap_receipt_ask(struct caller *c, struct waker *w,
 		(void *)((char *)p - offsetof(struct member_task, dial_status));
 
 	/* A task resumes where the member's last round has stopped. */
-	INVARIANT(t->result.passed == sheet_group_passed(q->group, &t->listed));
+	INVARIANT(t->result.passed ==
+		  results_confirmed_key_count(q->group, &t->listed));
 	INVARIANT(p->unreached ==
 		  (t->unlisted || t->listed.state == MEMBER_ABSENT));
 	seen = (struct events){ .port_may_be_open = q->call != NULL,
 				.last_dial_failed = p->unreached };
-	__real_receipt_ask(c, w, p, until_ms, r);
+	__real_receipt_poll_member(c, w, p, until_ms, r);
 	INVARIANT(p->unreached == seen.last_dial_failed);
 	if (!seen.pinged)
 		check_receipt(c, r);

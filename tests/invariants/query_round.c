@@ -9,10 +9,10 @@
 #include <string.h>
 
 WRAP(round_run);
-WRAP(narrow_census);
+WRAP(census_for_one_machine);
 WRAP(namesake_hides_machine);
-WRAP(namesake_note_winner);
-WRAP(namesakes_release);
+WRAP(namesake_remember_winner);
+WRAP(namesakes_cancel_superseded);
 
 /* A second count of the results that this thread's round has reported. */
 static _Thread_local struct recount {
@@ -34,7 +34,7 @@ enum err __wrap_round_run(const struct request *q,
 	if (q->posts)
 		INVARIANT(q->name != NULL &&
 			  strcmp(q->name, CONFIG_QUERY_PING) == 0);
-	INVARIANT(q->sheet || !request_wants_receipts(q));
+	INVARIANT(q->result_table || !request_wants_receipts(q));
 	/* A round asks no member to keep a connection, because it closes all
 	 * that it opens. It gets at most one member list from its caller. */
 	INVARIANT(!q->keeps_call);
@@ -52,11 +52,12 @@ enum err __wrap_round_run(const struct request *q,
 }
 
 /* A census after a narrow one repeats no warning about the seeds. */
-bool __wrap_narrow_census(struct snapshot *out, const struct request *q,
-			  struct snapshot_options *how, struct bytes machines,
-			  enum err *e)
+bool __wrap_census_for_one_machine(struct snapshot *out,
+				   const struct request *q,
+				   struct snapshot_options *how,
+				   struct bytes machines, enum err *e)
 {
-	bool taken = __real_narrow_census(out, q, how, machines, e);
+	bool taken = __real_census_for_one_machine(out, q, how, machines, e);
 
 	INVARIANT(!taken || how->quiet);
 	return taken;
@@ -93,8 +94,8 @@ static void check_task(const struct query_round *r, const struct member_task *t)
 
 	INVARIANT(t->finished && !t->reported);
 	INVARIANT(t->named == named);
-	INVARIANT(t->machine ==
-		  (named && snapshot_by_address(&t->listed, &known) == 0));
+	INVARIANT(t->machine == (named && snapshot_compare_addresses(
+						  &t->listed, &known) == 0));
 	INVARIANT(named || !t->dial_status.moved);
 	if (t->unlisted)
 		return;
@@ -124,13 +125,13 @@ static void check_report(const struct query_round *r,
 }
 
 /* A round calls this function once for each task, after any report. */
-void __wrap_namesake_note_winner(const struct query_round *r,
-				 const struct member_task *t)
+void __wrap_namesake_remember_winner(const struct query_round *r,
+				     const struct member_task *t)
 {
 	check_task(r, t);
 	if (recount.reporting == t)
 		check_report(r, t);
-	__real_namesake_note_winner(r, t);
+	__real_namesake_remember_winner(r, t);
 }
 
 /* A round of all members times its census, and does not charge a command for
@@ -148,7 +149,7 @@ static void check_times(const struct query_round *r)
 }
 
 /* After each pass over the tasks, the round's counters match a recount. */
-void __wrap_namesakes_release(struct query_round *r)
+void __wrap_namesakes_cancel_superseded(struct query_round *r)
 {
 	size_t done = 0;
 
@@ -159,5 +160,5 @@ void __wrap_namesakes_release(struct query_round *r)
 	INVARIANT(memcmp(&r->tally, &recount.tally, sizeof r->tally) == 0);
 	if (r->caller.request->group == NULL)
 		check_times(r);
-	__real_namesakes_release(r);
+	__real_namesakes_cancel_superseded(r);
 }

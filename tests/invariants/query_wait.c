@@ -4,18 +4,18 @@
 
 #include "engine/query/wait_step.h"
 
-WRAP(sheet_read);
-WRAP(sheet_keep_missing);
-WRAP(sheet_add_receipts);
-WRAP(sheet_print);
-WRAP(wait_record);
+WRAP(results_parse_table);
+WRAP(results_keep_missing_rows);
+WRAP(results_merge_receipts);
+WRAP(results_print_rows);
+WRAP(wait_record_round);
 
 /* Checks that each row's flags agree with its outcome, and that the tally
  * counts each row once. Returns the number of settled rows. */
 static size_t check_rows(const struct sheet *s)
 {
 	struct request q = { .selection = { "", "" } };
-	struct tally t = sheet_tally(s, &q);
+	struct tally t = results_count_outcomes(s, &q);
 	size_t settled = 0, with[OUTCOME_UNKNOWN + 1] = { 0 };
 
 	for (size_t i = 0; i < s->count; i++) {
@@ -37,9 +37,9 @@ static size_t check_rows(const struct sheet *s)
 	return settled;
 }
 
-bool __wrap_sheet_read(struct sheet *s, struct buf *text)
+bool __wrap_results_parse_table(struct sheet *s, struct buf *text)
 {
-	bool good = __real_sheet_read(s, text);
+	bool good = __real_results_parse_table(s, text);
 
 	INVARIANT(good || s->count == 0);
 	(void)check_rows(s);
@@ -52,8 +52,8 @@ static void check_inherited(const struct sheet *s, const struct sheet_row *r,
 			    const struct sheet_row *before)
 {
 	if (r->pipeline || before->pipeline ||
-	    snapshot_by_address(r, before) != 0 ||
-	    snapshot_by_name(r, before) != 0)
+	    snapshot_compare_addresses(r, before) != 0 ||
+	    snapshot_compare_names(r, before) != 0)
 		return;
 	INVARIANT(r->ambiguous || !before->ambiguous);
 	INVARIANT(!r->doubtful || before->doubtful);
@@ -64,11 +64,11 @@ static void check_inherited(const struct sheet *s, const struct sheet_row *r,
 		INVARIANT(s->vanished);
 }
 
-bool __wrap_sheet_keep_missing(struct sheet *s, const struct request *q,
-			       const struct sheet_row *earlier, size_t n)
+bool __wrap_results_keep_missing_rows(struct sheet *s, const struct request *q,
+				      const struct sheet_row *earlier, size_t n)
 {
 	size_t count = s->count;
-	bool good = __real_sheet_keep_missing(s, q, earlier, n);
+	bool good = __real_results_keep_missing_rows(s, q, earlier, n);
 
 	(void)check_rows(s);
 	for (size_t i = 0; good && i < count; i++)
@@ -78,35 +78,37 @@ bool __wrap_sheet_keep_missing(struct sheet *s, const struct request *q,
 }
 
 /* A receipt stays true, and only a pending member can extend the wait. */
-void __wrap_sheet_add_receipts(struct sheet *s, struct sheet *round)
+void __wrap_results_merge_receipts(struct sheet *s, struct sheet *round)
 {
 	size_t settled = check_rows(s);
 
-	__real_sheet_add_receipts(s, round);
+	__real_results_merge_receipts(s, round);
 	INVARIANT(check_rows(s) >= settled);
-	INVARIANT(s->gained == 0 || !sheet_is_settled(round));
+	INVARIANT(s->gained == 0 || !results_are_all_final(round));
 	INVARIANT(s->list_ms == round->list_ms);
 }
 
 /* A printed row is marked, so that no later round prints it again. */
-void __wrap_sheet_print(struct sheet *s, const struct sheet *whole,
-			const struct request *q, bool all, struct buf *out)
+void __wrap_results_print_rows(struct sheet *s, const struct sheet *whole,
+			       const struct request *q, bool all,
+			       struct buf *out)
 {
-	__real_sheet_print(s, whole, q, all, out);
+	__real_results_print_rows(s, whole, q, all, out);
 	for (size_t i = 0; i < s->count; i++)
 		if ((all || s->rows[i].settled) &&
-		    request_prints(q, s->rows[i].outcome))
+		    request_prints_outcome(q, s->rows[i].outcome))
 			INVARIANT(s->rows[i].printed);
 }
 
 /* The state describes the round that has just ended. Only a round of all
  * members can be a final check, and a new census is never stale. */
-void __wrap_wait_record(struct wait_state *w, struct wait_step step,
-			int64_t asked_ms, int64_t now_ms, const struct sheet *s)
+void __wrap_wait_record_round(struct wait_state *w, struct wait_step step,
+			      int64_t asked_ms, int64_t now_ms,
+			      const struct sheet *s)
 {
 	unsigned rounds = w->rounds;
 
-	__real_wait_record(w, step, asked_ms, now_ms, s);
+	__real_wait_record_round(w, step, asked_ms, now_ms, s);
 	INVARIANT(w->rounds == rounds + 1 && w->failed == (s == NULL));
 	INVARIANT(w->asked_ms == asked_ms && w->answered_ms == now_ms);
 	INVARIANT(w->until_ms == step.until_ms);

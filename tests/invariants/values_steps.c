@@ -6,23 +6,23 @@
 #include "core/values/owned.h"
 #include "invariants/invariant.h"
 
-WRAP(compare_describe);
+WRAP(compare_fill_sums);
 WRAP(compare_begin);
-WRAP(compare_ask);
-WRAP(compare_schedule);
-WRAP(offer_classify);
+WRAP(compare_request_ids);
+WRAP(compare_start_id_lists);
+WRAP(offer_mark_large_writes);
 WRAP(offer_on_fetch);
-WRAP(offer_push);
-WRAP(fetch_serve);
+WRAP(offer_flush_held);
+WRAP(fetch_request_chunks);
 WRAP(owned_on_ping_reply);
 WRAP(owned_review_doubts);
 
 /* Sending Sums resets the receiving side, which remembers what they said. */
-void __wrap_compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
+void __wrap_compare_fill_sums(struct step *s, uint8_t slot, struct msg_sums *m)
 {
 	const struct value_link *l = &s->x->links[slot];
 
-	__real_compare_describe(s, slot, m);
+	__real_compare_fill_sums(s, slot, m);
 	INVARIANT(l->awaited && !l->lacking && l->announce_room == m->full);
 	INVARIANT(!l->list.wanted && !l->list.begun && l->list.slot == 0);
 	INVARIANT(l->told_complete == m->complete);
@@ -48,21 +48,21 @@ void __wrap_compare_begin(struct step *s, uint8_t slot,
 					: l->start == s->x->table.serial);
 }
 
-void __wrap_compare_ask(struct step *s, uint8_t slot)
+void __wrap_compare_request_ids(struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
 
-	__real_compare_ask(s, slot);
+	__real_compare_request_ids(s, slot);
 	INVARIANT(l->start == s->x->table.serial);
 	INVARIANT(l->phase != PHASE_SENDING || l->position == l->start);
 }
 
 /* A new turn to answer has a link, a length and an end. */
-uint8_t __wrap_compare_schedule(struct step *s)
+uint8_t __wrap_compare_start_id_lists(struct step *s)
 {
 	const struct value_exchange *x = s->x;
 	int64_t end_ms = x->turn_end_ms;
-	uint8_t turn = x->turn, interrupted = __real_compare_schedule(s);
+	uint8_t turn = x->turn, interrupted = __real_compare_start_id_lists(s);
 
 	if (x->turn != turn || x->turn_end_ms != end_ms) {
 		INVARIANT(x->links[x->turn].list.in_turn && x->turn_ms > 0);
@@ -72,11 +72,11 @@ uint8_t __wrap_compare_schedule(struct step *s)
 }
 
 /* last_bulk is the serial of the last record that was marked as bulk. */
-void __wrap_offer_classify(struct value_exchange *x)
+void __wrap_offer_mark_large_writes(struct value_exchange *x)
 {
 	uint64_t at = x->classified, last = x->last_bulk;
 
-	__real_offer_classify(x);
+	__real_offer_mark_large_writes(x);
 	for (const struct value *v; (v = table_next(&x->table, &at)) != NULL;)
 		last = v->bulk ? v->serial : last;
 	INVARIANT(x->last_bulk == last);
@@ -103,23 +103,23 @@ void __wrap_offer_on_fetch(struct step *s, uint8_t slot,
 	INVARIANT(o->waited <= o->end);
 }
 
-void __wrap_offer_push(struct value_exchange *x, uint8_t slot)
+void __wrap_offer_flush_held(struct value_exchange *x, uint8_t slot)
 {
 	const struct value_offer *o = &x->links[slot].offer;
 	bool fetched = o->phase == OFFER_SENDING;
 
-	__real_offer_push(x, slot);
+	__real_offer_flush_held(x, slot);
 	INVARIANT(o->phase == OFFER_SENDING && (fetched || o->n == 0));
 	INVARIANT(o->end == o->held.last && x->served == o->end);
 }
 
 /* No two links are asked for the same write at the same time. */
-void __wrap_fetch_serve(struct step *s, uint8_t slot)
+void __wrap_fetch_request_chunks(struct step *s, uint8_t slot)
 {
 	const struct value_fetch *f = &s->x->links[slot].fetch;
 	bool asked = f->asked;
 
-	__real_fetch_serve(s, slot);
+	__real_fetch_request_chunks(s, slot);
 	if (asked || !f->asked)
 		return;
 	INVARIANT(f->time_ms == s->now);

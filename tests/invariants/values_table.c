@@ -11,7 +11,7 @@ WRAP(table_merge);
 WRAP(table_set_complete);
 WRAP(table_note_refusal);
 WRAP(doubts_add);
-WRAP(doubts_end);
+WRAP(doubts_clear);
 
 struct usage {
 	uint64_t live, machines, bytes, live_bytes, mark_bytes, machine_bytes,
@@ -82,7 +82,7 @@ static void check_stored(const struct value_table *t, const struct value *v,
 	INVARIANT(t->newest >= r.version || is_machine_key(r.key));
 	INVARIANT(v->first == (old == NULL));
 	INVARIANT(v->initial == (v->first && !t->complete &&
-				 !doubts_have(&t->doubts, r.key)));
+				 !doubts_contain(&t->doubts, r.key)));
 	if (old == NULL)
 		return;
 	INVARIANT(h.handled == old->handled && h.ran == old->ran);
@@ -141,17 +141,17 @@ void __wrap_table_note_refusal(struct value_table *t)
 /* A doubt is kept even without memory, and each key is counted once. */
 void __wrap_doubts_add(struct doubts *d, struct plain_text key)
 {
-	size_t count = d->count + !doubts_have(d, key);
+	size_t count = d->count + !doubts_contain(d, key);
 
 	__real_doubts_add(d, key);
-	INVARIANT(doubts_have(d, key) == is_owned_key(key));
+	INVARIANT(doubts_contain(d, key) == is_owned_key(key));
 	INVARIANT(d->all || d->count == count);
 }
 
-void __wrap_doubts_end(struct doubts *d)
+void __wrap_doubts_clear(struct doubts *d)
 {
 	uint64_t ends = d->ends;
 
-	__real_doubts_end(d);
+	__real_doubts_clear(d);
 	INVARIANT(!doubts_exist(d) && d->lines.len == 0 && d->ends == ends + 1);
 }

@@ -29,7 +29,7 @@ bool owners_share(const struct sim *s, uint32_t a, uint32_t b, uint32_t key);
 /* Appends the name of a key. Every fourth owned one is that of a file. */
 void owners_name_key(const struct sim *s, uint32_t key, struct buf *out);
 /* Adds to a write of an owned key the seal that its writer can make, if any. */
-void owners_seal(struct sim *s, struct write *w);
+void owners_sign_records(struct sim *s, struct write *w);
 /* Steps a daemon with Sums or Values, as the two ends' roles treat them. */
 void owners_hear(struct sim *s, uint32_t peer, uint32_t conn, uint8_t slot,
 		 struct message m);

@@ -33,7 +33,7 @@ static inline void add_sealed_by(const struct owner *o, struct buf *b,
 	add_record(&bare, key, version, size);
 	r = first_record(bytes_of(&bare));
 	buf_add(b, bare.data, bare.len);
-	owner_seal(o, &r, b);
+	owner_sign_record(o, &r, b);
 	buf_free(&bare);
 }
 

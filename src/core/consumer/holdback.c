@@ -40,8 +40,8 @@ bool holdback_add(struct holdback **list, uint64_t *bytes,
 	return true;
 }
 
-bool holdback_take(struct holdback **list, uint64_t *bytes, uint64_t seq,
-		   struct sub_event *out)
+bool holdback_pop_up_to(struct holdback **list, uint64_t *bytes, uint64_t seq,
+			struct sub_event *out)
 {
 	struct holdback *h = *list;
 

@@ -14,7 +14,7 @@ bool holdback_add(struct holdback **list, uint64_t *bytes,
 		  const struct sub_event *e);
 /* Removes the first event if it ends at or before that seq. The caller releases
  * its batch. */
-bool holdback_take(struct holdback **list, uint64_t *bytes, uint64_t seq,
-		   struct sub_event *out);
+bool holdback_pop_up_to(struct holdback **list, uint64_t *bytes, uint64_t seq,
+			struct sub_event *out);
 
 #endif

@@ -44,7 +44,8 @@ struct track {
 	bool from_start;
 	bool unsigned_had; /* the last message had no signature */
 	bool has_holes;    /* the track is in the list ledger.with_holes */
-	uint64_t hole;     /* the first missing seq at the last ledger_holes */
+	uint64_t hole;     /* the first missing seq at the last
+			      ledger_list_missing_ranges */
 	int64_t hole_ms;   /* when `hole` last changed */
 	struct track *prev, *next; /* links of the list ledger.by_use */
 	struct track *hole_prev, *hole_next; /* links of ledger.with_holes */
@@ -125,7 +126,7 @@ static void emit_held_events(struct ledger *l, struct track *t, uint64_t seq)
 {
 	struct sub_event e;
 
-	while (holdback_take(&t->held, &l->held, seq, &e)) {
+	while (holdback_pop_up_to(&t->held, &l->held, seq, &e)) {
 		emit_in_order(l, t, &e);
 		batch_release(e.batch);
 	}
@@ -312,7 +313,7 @@ static void free_track(struct ledger *l, struct track *t)
 	DL_DELETE(l->by_use, t);
 	HASH_DEL(l->table, t);
 	lineage_remove(&l->lineage, &t->kin);
-	while (holdback_take(&t->held, &l->held, SEQ_MAX, &e))
+	while (holdback_pop_up_to(&t->held, &l->held, SEQ_MAX, &e))
 		batch_release(e.batch);
 	ranges_free(&t->had);
 	ranges_free(&t->done);
@@ -466,7 +467,7 @@ bool ledger_put(struct ledger *l, const struct sub_event *e)
 	return good && ledger_limit(l, l->held_max);
 }
 
-bool ledger_resume(struct ledger *l, const struct range *r)
+bool ledger_restore_range(struct ledger *l, const struct range *r)
 {
 	struct track *t = find_or_add_track(l, &r->run);
 	struct span hole;
@@ -501,8 +502,8 @@ bool ledger_limit(struct ledger *l, uint64_t bytes)
 	return true;
 }
 
-size_t ledger_holes(struct ledger *l, int64_t now_ms, struct range *out,
-		    size_t max)
+size_t ledger_list_missing_ranges(struct ledger *l, int64_t now_ms,
+				  struct range *out, size_t max)
 {
 	size_t n = 0;
 

@@ -55,13 +55,13 @@ void ledger_free(struct ledger *l);
 bool ledger_put(struct ledger *l, const struct sub_event *e);
 /* Marks a range from the consumer's checkpoint as delivered. Missing messages
  * after it will be reported. */
-bool ledger_resume(struct ledger *l, const struct range *r);
+bool ledger_restore_range(struct ledger *l, const struct range *r);
 /* Gives up on missing messages, and reports them as gaps, until at most `bytes`
  * of later messages are held back. */
 bool ledger_limit(struct ledger *l, uint64_t bytes);
 /* Writes up to `max` ranges to `out` that have been missing long enough to ask
  * the source about them. Returns their number. */
-size_t ledger_holes(struct ledger *l, int64_t now_ms, struct range *out,
-		    size_t max);
+size_t ledger_list_missing_ranges(struct ledger *l, int64_t now_ms,
+				  struct range *out, size_t max);
 
 #endif

@@ -97,7 +97,7 @@ void replay_sort(struct replay *r, replay_filter *keep, void *ctx)
 		sort_items(v, kept);
 }
 
-bool replay_take(struct replay *r, struct sub_event *out)
+bool replay_pop_event(struct replay *r, struct sub_event *out)
 {
 	size_t n;
 	const struct item *v = item_array(r, &n);

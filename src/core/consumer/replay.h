@@ -1,6 +1,6 @@
 /* Sorts a consumer's backlog by publication time, while the messages of each
  * publisher's run stay in seq order. Zero-initialize a struct replay, and then
- * call replay_add, replay_sort and replay_take. Pure. */
+ * call replay_add, replay_sort and replay_pop_event. Pure. */
 #ifndef CORE_REPLAY_H
 #define CORE_REPLAY_H
 
@@ -27,7 +27,7 @@ void replay_barrier(struct replay *r);
 void replay_sort(struct replay *r, replay_filter *keep, void *ctx);
 /* Moves the next event to *out; the caller releases its batch. Returns false if
  * no event is left. */
-bool replay_take(struct replay *r, struct sub_event *out);
+bool replay_pop_event(struct replay *r, struct sub_event *out);
 
 /* A range set is a buf with a sorted array of disjoint struct range. */
 

@@ -5,8 +5,8 @@
  * pieces_claim assigns free blocks to one source, so no range is outstanding
  * twice. pieces_receive marks them as received. Once a piece is full, the
  * caller checks its digest, and pieces_verify keeps the piece or frees it
- * again. When a connection ends, pieces_abandon frees its claims; received
- * blocks stay.
+ * again. When a connection ends, pieces_release_claims frees its claims;
+ * received blocks stay.
  *
  * Like all of core/files, this does no I/O and takes no locks. The caller,
  * engine/files, holds content.mu; engine/files/content.h has the overview. */
@@ -75,22 +75,22 @@ bool pieces_receive_sketch(struct pieces *p, struct extent s,
 			   const bool filled[PIECE_BLOCKS]);
 /* Releases the rest of the claimed extent s when a reply covers only its first
  * `length` bytes. */
-void pieces_shorten(struct pieces *p, struct extent s, uint32_t length);
+void pieces_shorten_claim(struct pieces *p, struct extent s, uint32_t length);
 /* Records whether a piece is correct. If it is not, it is fetched again. */
 void pieces_verify(struct pieces *p, uint32_t piece, bool correct);
 /* Frees the outstanding extents of a source whose connection has ended. */
-void pieces_abandon(struct pieces *p, unsigned source);
+void pieces_release_claims(struct pieces *p, unsigned source);
 
 /* Writes a fixed-size bitmap of the fully received ranges of the file. Each bit
  * covers BLOCK_BYTES, doubled until the bitmap spans the whole file. */
 void pieces_summarize(const struct pieces *p, uint8_t summary[SUMMARY_BYTES]);
 /* `bytes` holds `range` of an incomplete file. Zeroes those bytes that the
  * bitmap `summary` does not mark as received. */
-void summary_mask(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
-		  struct extent range, char *bytes);
+void summary_zero_missing(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
+			  struct extent range, char *bytes);
 /* Clears the bit in `pieces` of each piece whose first byte is not marked as
  * received in `summary`. */
-void summary_filter(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
-		    uint8_t *pieces, uint32_t count);
+void summary_filter_pieces(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
+			   uint8_t *pieces, uint32_t count);
 
 #endif

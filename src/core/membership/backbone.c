@@ -66,7 +66,7 @@ unsigned backbone_links_counted(const struct neighbors *n)
 }
 
 /* Until a seed answers, an inbound link shows that this peer can be dialed. */
-bool backbone_is_member(const struct step *s)
+bool backbone_is_self_reachable(const struct step *s)
 {
 	const struct registration *g = &s->m->registration;
 

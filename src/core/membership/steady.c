@@ -54,7 +54,8 @@ bool steady_holds(const struct step *s)
 		return false;
 	if (addr_is_relayed(&s->n->self.addr))
 		return is_upstream_steady(s->n);
-	return backbone_is_member(s) && has_only_daemons_in_backbone(s->n);
+	return backbone_is_self_reachable(s) &&
+	       has_only_daemons_in_backbone(s->n);
 }
 
 /* Adding the incarnation staggers the rotations of daemons whose counters were

@@ -23,8 +23,9 @@ struct post_size {
 	bool offers_one;
 };
 
-struct post_size post_resize(struct post_size s, enum post_outcome outcome,
-			     bool was_quick);
+struct post_size post_next_batch_size(struct post_size s,
+				      enum post_outcome outcome,
+				      bool was_quick);
 
 /* A queue's sending schedule. If zeroed, the first attempt is due at once. */
 struct post_pace {
@@ -44,15 +45,16 @@ struct post_attempt {
 	uint16_t chance;
 };
 
-struct post_pace post_pace_after(struct post_pace p, struct post_attempt a);
+struct post_pace post_schedule_next_attempt(struct post_pace p,
+					    struct post_attempt a);
 /* Ends the retry delay, because a new neighbor suggests that the network is
  * back. These early retries have a backoff of their own, because on some
  * machines neighbors come and go all day. */
-struct post_pace post_pace_after_link(struct post_pace p, int64_t now_ms);
+struct post_pace post_retry_on_new_link(struct post_pace p, int64_t now_ms);
 
-/* The input of post_seek: the last post that the collector has handled
+/* The input of post_resume_seq: the last post that the collector has handled
  * (`mark`), and what the local queue contains. */
-struct post_facts {
+struct post_resume_input {
 	struct post_mark mark;
 	/* The newest post in the queue whose number is at most mark.seq. */
 	struct post_mark own;
@@ -65,12 +67,12 @@ struct post_facts {
 
 #define POST_FORK (-1)
 
-bool post_is_same(struct post_mark a, struct post_mark b);
+bool post_mark_equal(struct post_mark a, struct post_mark b);
 /* Returns the number of the post after which sending resumes, or POST_FORK if
  * the waiting posts need a new run id: a clone of this process, such as a VM
  * snapshot, may have sent other posts under the old id. A disk restored after a
  * crash looks like such a clone, so its waiting posts are repeated. */
-long long post_seek(const struct post_facts *f);
+long long post_resume_seq(const struct post_resume_input *f);
 
 /* The disk usage of posts. `queues` is a count; the other numbers are bytes. */
 struct post_space {
@@ -80,10 +82,11 @@ struct post_space {
 };
 
 /* Returns how many bytes of handled posts a queue must now delete. */
-long long post_excess(const struct post_space *s);
+long long post_bytes_to_trim(const struct post_space *s);
 
 /* Returns one word that tells the user why posts wait, or "" if all is well. */
-const char *post_cause(enum post_outcome last, bool is_full, bool disk_fails);
+const char *post_wait_cause(enum post_outcome last, bool is_full,
+			    bool disk_fails);
 bool post_cause_is_failure(const char *cause);
 /* Returns whether the cause is a failure that needs an operator. A busy or
  * absent collector needs none. */

@@ -49,7 +49,7 @@ struct post_search {
 };
 
 /* The result of running the handler once on a part of a batch. */
-struct post_trial {
+struct post_run_result {
 	size_t stored;
 	enum post_blame blame;
 	int64_t began_ms, ended_ms;
@@ -73,15 +73,17 @@ size_t post_count_receipts(const struct post_batch *offer, struct bytes output);
 struct post_search post_search_begin(const struct post_batch *b, bool has_gap,
 				     struct post_suspects *suspects,
 				     int64_t retry_for_ms);
-struct post_batch post_search_offer(const struct post_search *s);
-enum post_next post_search_judge(struct post_search *s, struct post_trial t);
+struct post_batch post_search_next_batch(const struct post_search *s);
+enum post_next post_search_apply_result(struct post_search *s,
+					struct post_run_result t);
 /* Skips the rejected post after SEARCH_SET_ASIDE. The caller must first have
  * saved that post on disk. */
-enum post_next post_search_skip(struct post_search *s, enum post_blame blame);
+enum post_next post_search_skip_rejected(struct post_search *s,
+					 enum post_blame blame);
 /* Decides whether the search continues now, pauses for other senders, or ends.
  * turn_ms is the length of this turn so far. rival_ms is the longest handler
  * run for another sender that the search has waited for. */
-enum post_next post_search_pace(struct post_search *s, int64_t turn_ms,
-				int64_t rival_ms);
+enum post_next post_search_check_time(struct post_search *s, int64_t turn_ms,
+				      int64_t rival_ms);
 
 #endif

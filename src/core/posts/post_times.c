@@ -42,11 +42,12 @@ static void begin_arrival(struct post_arrivals *a, int64_t now_ms)
 	a->list.failed = false;
 }
 
-void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms)
+void post_arrivals_record(struct post_arrivals *a, size_t unread,
+			  int64_t now_ms)
 {
 	/* If stdin has shrunk, another reader of the FIFO has taken bytes. */
 	while (a->unread > unread)
-		(void)post_arrivals_take(a, a->unread - unread);
+		(void)post_arrivals_consume(a, a->unread - unread);
 	if (a->unread == unread)
 		return;
 	if (now_ms - a->grown_ms >= PAUSE_MS ||
@@ -57,7 +58,7 @@ void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms)
 	a->unread = unread;
 }
 
-struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes)
+struct post_arrival post_arrivals_consume(struct post_arrivals *a, size_t bytes)
 {
 	struct post_arrival *finished = oldest_finished_arrival(a);
 	struct post_arrival *oldest = finished != NULL ? finished : &a->latest;
@@ -71,7 +72,7 @@ struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes)
 	return (struct post_arrival){ bytes, oldest->ms };
 }
 
-size_t post_arrivals_rest(const struct post_arrivals *a)
+size_t post_arrivals_partial_bytes(const struct post_arrivals *a)
 {
 	const struct post_arrival *finished = oldest_finished_arrival(a);
 
@@ -80,7 +81,8 @@ size_t post_arrivals_rest(const struct post_arrivals *a)
 	return finished != NULL ? finished->bytes : a->latest.bytes;
 }
 
-int64_t post_arrivals_call_ms(const struct post_arrivals *a, int64_t due_ms)
+int64_t post_arrivals_flush_time_ms(const struct post_arrivals *a,
+				    int64_t due_ms)
 {
 	int64_t paused_ms = MAX(a->grown_ms + PAUSE_MS, due_ms);
 
@@ -156,7 +158,7 @@ size_t post_times_count(const char *times)
 
 /* A send time in the future means that the client runs in a time namespace
  * whose monotonic clock is ahead. The send time is then used as "now". */
-void post_dating_begin(struct post_dating *d, const char *times)
+void post_timestamps_begin(struct post_timestamps *d, const char *times)
 {
 	uint64_t sent_ms;
 
@@ -165,7 +167,7 @@ void post_dating_begin(struct post_dating *d, const char *times)
 		d->now_ms = MAX(d->now_ms, (int64_t)sent_ms);
 }
 
-int64_t post_dating_next(struct post_dating *d)
+int64_t post_timestamps_next(struct post_timestamps *d)
 {
 	uint64_t count, arrived_ms;
 	int64_t wall_ms;

@@ -28,15 +28,18 @@ struct post_arrivals {
 };
 
 /* Records that stdin now has `unread` bytes; any new ones arrived at now_ms. */
-void post_arrivals_note(struct post_arrivals *a, size_t unread, int64_t now_ms);
+void post_arrivals_record(struct post_arrivals *a, size_t unread,
+			  int64_t now_ms);
 /* Consumes up to `bytes` of the oldest arrival. Returns their count and
  * time. */
-struct post_arrival post_arrivals_take(struct post_arrivals *a, size_t bytes);
+struct post_arrival post_arrivals_consume(struct post_arrivals *a,
+					  size_t bytes);
 /* Returns the unread bytes of an arrival that has been read in part, or 0. */
-size_t post_arrivals_rest(const struct post_arrivals *a);
+size_t post_arrivals_partial_bytes(const struct post_arrivals *a);
 /* Returns when to send the lines to the daemon: at due_ms, or slightly later if
  * a burst is still arriving, so that all its lines get the same timestamp. */
-int64_t post_arrivals_call_ms(const struct post_arrivals *a, int64_t due_ms);
+int64_t post_arrivals_flush_time_ms(const struct post_arrivals *a,
+				    int64_t due_ms);
 
 /* The arrival times of the lines in one call to the daemon, in groups of equal
  * time. Zero-initialize the struct, and free `text` with buf_free. */
@@ -59,7 +62,7 @@ size_t post_times_count(const char *times);
 
 /* Assigns wall-clock times to the posts of one call. The caller sets the first
  * three fields and zeroes the rest. */
-struct post_dating {
+struct post_timestamps {
 	int64_t now_ms, now_wall_ms; /* the current monotonic and wall time */
 	int64_t last_wall_ms; /* the timestamp of the queue's last post */
 	const char *groups;   /* the part of `times` that is still unused */
@@ -68,10 +71,10 @@ struct post_dating {
 
 /* Starts reading the call's parameter `times`, which is NULL if it is
  * absent. */
-void post_dating_begin(struct post_dating *d, const char *times);
+void post_timestamps_begin(struct post_timestamps *d, const char *times);
 /* Returns the wall time at which the next post arrived, or now if that is
  * unknown. Each group of lines is dated after the previous post, but never in
  * the future, because importers fetch the rows after the last time they saw. */
-int64_t post_dating_next(struct post_dating *d);
+int64_t post_timestamps_next(struct post_timestamps *d);
 
 #endif

@@ -39,7 +39,7 @@ struct query_turn {
 	bool overtaken;
 };
 
-void work_time_note(struct work_time *w, int64_t took_ms);
+void work_time_add_sample(struct work_time *w, int64_t took_ms);
 /* Returns the query to answer next, without removing it from the list. Returns
  * NULL if the list is empty. */
 struct query_turn *query_order_next(struct query_turn *list, int64_t now_ms);

@@ -25,7 +25,8 @@ struct answer_pace {
 /* Call this when an idle program gets a query, so that the idle time does not
  * count as slowness. */
 void answer_pace_resume(struct answer_pace *p, int64_t now_ms);
-void answer_pace_note(struct answer_pace *p, int64_t now_ms, int64_t took_ms);
+void answer_pace_add_sample(struct answer_pace *p, int64_t now_ms,
+			    int64_t took_ms);
 /* Returns whether the program is answering, and fast enough to finish `answers`
  * more queries well before the deadline. */
 bool query_may_wait(const struct answer_pace *p, unsigned answers,

@@ -135,7 +135,7 @@ static void remove_run(struct roster *r, uint32_t slot)
 }
 
 static void report_member(const struct run *run, enum member_state state,
-			  roster_taker *take, void *ctx)
+			  roster_callback *take, void *ctx)
 {
 	struct member_record m = { .id = run->id, .state = state };
 
@@ -144,7 +144,8 @@ static void report_member(const struct run *run, enum member_state state,
 	take(ctx, &m);
 }
 
-size_t roster_each(const struct roster *r, roster_taker *take, void *ctx)
+size_t roster_for_each_member(const struct roster *r, roster_callback *take,
+			      void *ctx)
 {
 	size_t n = 0;
 
@@ -267,8 +268,8 @@ static enum err store_name_and_tags(struct run *run, const char *about)
 	return run->about != NULL ? ERR_OK : ERR_NOMEM;
 }
 
-enum err roster_take_record(struct roster *r, uint64_t seed,
-			    const struct member_record *m)
+enum err roster_apply_member_record(struct roster *r, uint64_t seed,
+				    const struct member_record *m)
 {
 	struct run *run, *bare;
 	enum err e = find_or_add_run(r, &m->id, &run);
@@ -291,8 +292,8 @@ enum err roster_take_record(struct roster *r, uint64_t seed,
 	return ERR_OK;
 }
 
-enum err roster_take_address(struct roster *r, uint64_t seed,
-			     const struct addr *a)
+enum err roster_apply_listed_address(struct roster *r, uint64_t seed,
+				     const struct addr *a)
 {
 	struct run *run = find_run(r, a, BY_LIFE, RUN_LIVE);
 	enum err e = ERR_OK;
@@ -330,7 +331,7 @@ void roster_list_ends(struct roster *r, uint64_t seed)
 					   MEMBER_DEAD);
 }
 
-void roster_lists_lost(struct roster *r, uint64_t seeds)
+void roster_discard_seed_lists(struct roster *r, uint64_t seeds)
 {
 	r->up &= ~seeds;
 	r->old &= ~seeds;
@@ -422,8 +423,9 @@ static bool is_dropped_by_seeds(const struct roster *r, const struct run *run)
 	       r->now_ms - run->named_ms >= ROSTER_GRACE_MS;
 }
 
-void roster_dialed(struct roster *r, const struct identity *id,
-		   enum roster_outcome outcome, const struct identity *found)
+void roster_on_dial_result(struct roster *r, const struct identity *id,
+			   enum roster_outcome outcome,
+			   const struct identity *found)
 {
 	struct run *run =
 		find_run(r, &id->addr, BY_INCARNATION, id->incarnation);
@@ -448,7 +450,7 @@ void roster_dialed(struct roster *r, const struct identity *id,
 		mark_run_dead(r, run, MEMBER_DEAD);
 }
 
-size_t roster_dials(const struct roster *r)
+size_t roster_pending_dial_count(const struct roster *r)
 {
 	return r->dials;
 }

@@ -47,15 +47,15 @@ struct roster {
 
 /* Applies one entry of a seed's list or changes; `seed` is that seed's bit.
  * Fails with ERR_NOMEM or ERR_FULL. */
-enum err MUST_CHECK roster_take_record(struct roster *r, uint64_t seed,
-				       const struct member_record *m);
-enum err MUST_CHECK roster_take_address(struct roster *r, uint64_t seed,
-					const struct addr *a);
+enum err MUST_CHECK roster_apply_member_record(struct roster *r, uint64_t seed,
+					       const struct member_record *m);
+enum err MUST_CHECK roster_apply_listed_address(struct roster *r, uint64_t seed,
+						const struct addr *a);
 /* Call these before and after reading a seed's whole list. Runs that the seed
  * no longer lists then count as dropped. */
 void roster_list_begins(struct roster *r, uint64_t seed);
 void roster_list_ends(struct roster *r, uint64_t seed);
 /* Forgets the lists of these seeds, without declaring their runs dead. */
-void roster_lists_lost(struct roster *r, uint64_t seeds);
+void roster_discard_seed_lists(struct roster *r, uint64_t seeds);
 
 #endif

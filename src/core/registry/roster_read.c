@@ -8,7 +8,8 @@ static uint64_t seed_mask(unsigned seed)
 	return UINT64_C(1) << seed;
 }
 
-struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed)
+struct msg_get_peer_list roster_next_request(const struct roster *r,
+					     unsigned seed)
 {
 	const struct list_position *b = &r->positions[seed];
 	const struct member_record *only = r->host.only;
@@ -50,14 +51,14 @@ static enum err read_unpaged_list(struct roster *r, unsigned seed,
 	enum err e = ERR_OK;
 
 	if ((r->up & r->old & bit) == 0)
-		roster_lists_lost(r, bit);
+		roster_discard_seed_lists(r, bit);
 	r->old |= bit;
 	r->positions[seed] = (struct list_position){ 0 };
 	if (!whole && !r->quiet)
 		return ERR_TOO_LONG;
 	roster_list_begins(r, bit);
 	for (size_t i = 0; i < list->peers.n && e == ERR_OK; i++)
-		e = roster_take_address(r, bit, &list->peers.v[i]);
+		e = roster_apply_listed_address(r, bit, &list->peers.v[i]);
 	if (e == ERR_OK && !whole)
 		e = ERR_TOO_LONG;
 	if (e == ERR_OK)
@@ -71,7 +72,8 @@ static enum err read_records(struct roster *r, unsigned seed,
 	enum err e = ERR_OK;
 
 	for (size_t i = 0; i < members->n && e == ERR_OK; i++)
-		e = roster_take_record(r, seed_mask(seed), &members->v[i]);
+		e = roster_apply_member_record(r, seed_mask(seed),
+					       &members->v[i]);
 	return e;
 }
 
@@ -128,9 +130,9 @@ static enum err read_changes(struct roster *r, unsigned seed,
 	return ERR_OK;
 }
 
-enum err roster_answer(struct roster *r, unsigned seed,
-		       const struct msg_peer_list *list, int64_t now_ms,
-		       int64_t *pause_ms)
+enum err roster_on_seed_reply(struct roster *r, unsigned seed,
+			      const struct msg_peer_list *list, int64_t now_ms,
+			      int64_t *pause_ms)
 {
 	struct list_position *b = &r->positions[seed];
 	bool first_page = b->phase == READ_PAGES && b->after == 0;
@@ -141,7 +143,7 @@ enum err roster_answer(struct roster *r, unsigned seed,
 	if (!list->has_members)
 		return read_unpaged_list(r, seed, list);
 	if (list->incarnation != b->incarnation) {
-		roster_lists_lost(r, seed_mask(seed));
+		roster_discard_seed_lists(r, seed_mask(seed));
 		*b = (struct list_position){ .incarnation = list->incarnation };
 		if (!first_page)
 			return ERR_OK;
@@ -150,7 +152,7 @@ enum err roster_answer(struct roster *r, unsigned seed,
 				      : read_changes(r, seed, list, pause_ms);
 }
 
-void roster_no_answer(struct roster *r, unsigned seed)
+void roster_on_seed_failure(struct roster *r, unsigned seed)
 {
 	r->tried |= seed_mask(seed);
 	r->up &= ~seed_mask(seed);
@@ -158,7 +160,7 @@ void roster_no_answer(struct roster *r, unsigned seed)
 
 void roster_forget_seeds(struct roster *r)
 {
-	roster_lists_lost(r, UINT64_MAX);
+	roster_discard_seed_lists(r, UINT64_MAX);
 	memset(r->positions, 0, sizeof r->positions);
 	r->tried = r->begun ? UINT64_MAX : 0;
 }

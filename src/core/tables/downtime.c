@@ -33,7 +33,7 @@ void downtimes_add(struct downtimes *d, struct downtime next)
 	d->v[d->n++] = next;
 }
 
-void downtimes_refute(struct downtimes *d, int64_t ms)
+void downtimes_on_clock_set_back(struct downtimes *d, int64_t ms)
 {
 	/* Spread the clock correction over the periods, newest first. No
 	 * period's refuted_ms may exceed its length. */
@@ -46,8 +46,8 @@ void downtimes_refute(struct downtimes *d, int64_t ms)
 	}
 }
 
-int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
-		      int64_t now_ms)
+int64_t downtimes_proven_age(const struct downtimes *d, int64_t then_ms,
+			     int64_t now_ms)
 {
 	int64_t age = then_ms < now_ms ? now_ms - then_ms : 0;
 
@@ -58,7 +58,7 @@ int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
 	return age > 0 ? age : 0;
 }
 
-int64_t downtimes_rewind(const struct downtimes *d, int64_t ms)
+int64_t downtimes_to_node_time(const struct downtimes *d, int64_t ms)
 {
 	/* Go through the periods newest first, because each subtraction may
 	 * move `ms` before the end of an earlier one. */

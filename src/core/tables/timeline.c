@@ -11,12 +11,12 @@ void timeline_free(struct timeline *t)
 	*t = (struct timeline){ 0 };
 }
 
-struct stamp timeline_head(const struct timeline *t)
+struct stamp timeline_newest_stamp(const struct timeline *t)
 {
 	return t->n > 0 ? t->v[t->n - 1] : (struct stamp){ 0, INT64_MIN };
 }
 
-uint64_t timeline_before(const struct timeline *t, int64_t ms)
+uint64_t timeline_last_seq_before(const struct timeline *t, int64_t ms)
 {
 	size_t i = t->n;
 
@@ -37,7 +37,7 @@ struct stamp timeline_at(const struct timeline *t, uint64_t seq)
  * adjacent stamps are closest in time, relative to their age. */
 static void drop_least_useful_stamp(struct timeline *t)
 {
-	int64_t newest_ms = timeline_head(t).ms;
+	int64_t newest_ms = timeline_newest_stamp(t).ms;
 	size_t victim = 0;
 	double least = 0;
 
@@ -72,7 +72,7 @@ void timeline_add(struct timeline *t, struct stamp m)
 {
 	size_t first, end;
 
-	if (timeline_before(t, m.ms + 1) >= m.seq ||
+	if (timeline_last_seq_before(t, m.ms + 1) >= m.seq ||
 	    !make_room_for_stamp(t, m.seq))
 		return;
 	/* The new stamp replaces those that it makes redundant: stamps with no

@@ -21,9 +21,9 @@ void timeline_free(struct timeline *t);
 void timeline_add(struct timeline *t, struct stamp m);
 /* Returns the stamp with the highest seq, or one with seq 0 if there is
  * none. */
-struct stamp timeline_head(const struct timeline *t);
+struct stamp timeline_newest_stamp(const struct timeline *t);
 /* Returns the highest seq known to be published before that time, or 0. */
-uint64_t timeline_before(const struct timeline *t, int64_t ms);
+uint64_t timeline_last_seq_before(const struct timeline *t, int64_t ms);
 /* Returns the first stamp at or above the seq, which bounds when that message
  * was published. If there is none, the result's time is INT64_MAX. */
 struct stamp timeline_at(const struct timeline *t, uint64_t seq);

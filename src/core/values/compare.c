@@ -86,8 +86,8 @@ static bool has_id(const struct value_table *t,
 
 /* The neighbor may lack any record that changed after the comparison, unless it
  * has sent or listed that record. Without id lists, the bucket sums decide. */
-bool compare_is_needed(const struct step *s, uint8_t slot,
-		       const struct value *v)
+bool compare_neighbor_may_lack(const struct step *s, uint8_t slot,
+			       const struct value *v)
 {
 	const struct value_link *l = &s->x->links[slot];
 	const struct value_table *t = &s->x->table;
@@ -124,7 +124,7 @@ static void add_ids(const struct value_table *t, struct neighbor_records *h,
 	}
 }
 
-void holdings_clear(struct neighbor_records *h)
+void neighbor_records_clear(struct neighbor_records *h)
 {
 	buf_free(&h->ids);
 	index_free(&h->index);
@@ -191,7 +191,7 @@ static bool is_answering_with_bulk(const struct step *s, uint8_t slot)
  * records. A turn lasts for turn_ms, and then for as long as large frames
  * arrive or our uplink is busy. So only a slow or stalled neighbor loses its
  * turn. The next neighbor's id list includes what has arrived by then. */
-uint8_t compare_schedule(struct step *s)
+uint8_t compare_start_id_lists(struct step *s)
 {
 	struct value_exchange *x = s->x;
 	uint8_t last = x->turn, next = LINK_NONE;
@@ -241,7 +241,7 @@ void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
 
-	holdings_clear(&l->has);
+	neighbor_records_clear(&l->has);
 	l->phase = PHASE_UNASKED;
 	l->total = m->total;
 	l->current = m->current;
@@ -253,11 +253,11 @@ void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m)
 	begin_sending(l);
 }
 
-void compare_ask(struct step *s, uint8_t slot)
+void compare_request_ids(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	const struct value_table *t = &s->x->table;
-	struct hash total = table_total(t);
+	struct hash total = table_checksum(t);
 
 	l->start = t->serial;
 	if (t->bytes == 0 || memcmp(&total, &l->total, sizeof total) == 0) {
@@ -322,7 +322,7 @@ static bool has_synced_neighbor(const struct step *s)
 	return false;
 }
 
-void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
+void compare_fill_sums(struct step *s, uint8_t slot, struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
 
@@ -331,7 +331,7 @@ void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
 		s->x->table.complete && !l->hides_complete;
 	if (s->n->links[slot].ids) {
 		l->told_current = m->current = has_synced_neighbor(s);
-		m->total = table_total(&s->x->table);
+		m->total = table_checksum(&s->x->table);
 	} else if (s->x->table.bytes > 0) {
 		m->sums = bucket_sums_as_bytes(&s->x->table);
 	}
@@ -363,7 +363,7 @@ static struct bytes collect_next_ids(struct step *s, struct id_list *list)
 	return (struct bytes){ ids, ids != NULL ? n : 0 };
 }
 
-void compare_list(struct step *s, uint8_t slot)
+void compare_send_ids(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	struct id_list *list = &l->list;

@@ -11,24 +11,24 @@
 
 /* Describes our table in an outgoing Sums frame: by its total if the link
  * supports id lists, and otherwise by its bucket sums. */
-void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m);
+void compare_fill_sums(struct step *s, uint8_t slot, struct msg_sums *m);
 /* Begins to compare our table with the neighbor's, which `m` describes. */
 void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m);
 /* Ends PHASE_UNASKED. Sends Get Ids if the neighbor may lack records, but waits
  * if the neighbor is to answer our Sums first. */
-void compare_ask(struct step *s, uint8_t slot);
+void compare_request_ids(struct step *s, uint8_t slot);
 /* Starts the id lists that neighbors have requested, if it is their turn.
  * Returns the link that has lost its turn and needs new Sums, or LINK_NONE. */
-uint8_t compare_schedule(struct step *s);
+uint8_t compare_start_id_lists(struct step *s);
 /* Sends the neighbor the next part of the list of our record ids. */
-void compare_list(struct step *s, uint8_t slot);
+void compare_send_ids(struct step *s, uint8_t slot);
 /* Handles Get Ids, Get Cells and their replies. */
 void compare_on_frame(struct step *s, uint8_t slot, const struct message *m);
 /* Returns whether the neighbor may lack the record. */
-bool compare_is_needed(const struct step *s, uint8_t slot,
-		       const struct value *v);
+bool compare_neighbor_may_lack(const struct step *s, uint8_t slot,
+			       const struct value *v);
 
 /* Frees the ids, and leaves the holdings empty. */
-void holdings_clear(struct neighbor_records *h);
+void neighbor_records_clear(struct neighbor_records *h);
 
 #endif

@@ -39,7 +39,7 @@ void enroll(struct value_table *t, const struct config_peer *c,
 	data = machine_data(&self->addr, c->about.tags);
 	if (!own.deleted)
 		own.data = (struct bytes){ (uint8_t *)data.s, strlen(data.s) };
-	if (record_has_data_of(&old, &own) || own.version > SEQ_MAX ||
+	if (record_data_equal(&old, &own) || own.version > SEQ_MAX ||
 	    write_record(t, own))
 		*checked = self->addr;
 }

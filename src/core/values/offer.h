@@ -6,14 +6,14 @@
 #include "core/values/value_link.h"
 
 /* Marks the new records that belong to a large write as bulk. */
-void offer_classify(struct value_exchange *x);
+void offer_mark_large_writes(struct value_exchange *x);
 /* Sends the neighbor the next offer, or more of the chunks that it asked
  * for. */
-void offer_serve(struct step *s, uint8_t slot);
+void offer_send_next(struct step *s, uint8_t slot);
 void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m);
 /* Schedules all records held for the link to be sent without a further
  * offer. */
-void offer_push(struct value_exchange *x, uint8_t slot);
+void offer_flush_held(struct value_exchange *x, uint8_t slot);
 
 static inline uint64_t writer_bloom_bits(const struct value *v)
 {

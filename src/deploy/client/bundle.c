@@ -81,7 +81,7 @@ bool bundle_load(struct bundle *b, const struct arguments *a)
 	struct buf target = { 0 };
 	bool ok;
 
-	*b = (struct bundle){ .content = tool_file("", 0) };
+	*b = (struct bundle){ .content = tool_temp_file("", 0) };
 	if (b->content == NULL)
 		return false;
 	if (strcmp(a->operands[0], "-") == 0)

@@ -18,7 +18,7 @@
 /* Has the daemon test which new connections it can make, and prints the result
  * in the format of pure/contact.h. With `indirect`, the daemon first switches
  * to the relay. */
-bool courier_probe(const char *config, bool indirect);
+bool courier_probe_connectivity(const char *config, bool indirect);
 /* Runs the courier until one of two sockets is closed: `channel`, to the root
  * process, or `keeper`, to the agent's process for network keys. */
 void courier_run(int channel, int keeper, const char *config,

@@ -95,7 +95,7 @@ static bool download_and_unpack(seedpeer *p, const char *side,
 
 	if (r == NULL)
 		return mkdir(side, 0700) == 0 || FAIL("%s: %m", side);
-	if ((file = tool_file("", 0)) == NULL)
+	if ((file = tool_temp_file("", 0)) == NULL)
 		return false;
 	ok = r->content.size == 0 ||
 	     network_ok(seedpeer_get_fd(p, key_of_release(KEY_CONTENT, r).text,
@@ -110,7 +110,7 @@ static bool run_diff_and_print(char *folder, char *old)
 	char *argv[] = {
 		"env", "-C", folder, "diff", "-ruN", old, "new", NULL
 	};
-	FILE *file = tool_file("", 0);
+	FILE *file = tool_temp_file("", 0);
 	int status;
 
 	if (file == NULL)
@@ -128,14 +128,14 @@ bool diff_print(const struct fleet *f, const struct bundle *b,
 	struct release r;
 	bool ok;
 
-	FORMAT(folder, "%s/seedpeer-XXXXXX", tool_folder());
+	FORMAT(folder, "%s/seedpeer-XXXXXX", tool_temp_folder());
 	if (mkdtemp(folder) == NULL)
 		return FAIL("%s: %m", folder);
 	FORMAT(side, "%s/new", folder);
 	ok = unpack_release(side, &b->release, b->content);
 	for (size_t i = 0; ok && i < f->count; i++) {
-		bool found =
-			fleet_stable(f, b->release.name, &f->machines[i], &r);
+		bool found = fleet_find_stable_release(f, b->release.name,
+						       &f->machines[i], &r);
 
 		FORMAT(side, "%s/%s", folder, found ? r.version : "none");
 		if (tree_stat(side).st_mode == 0)

@@ -11,7 +11,7 @@ static bool should_print_target(const struct fleet *f, const char *target,
 	enum verdict v;
 
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
-		if (fleet_judge(f, target, m, &v) &&
+		if (fleet_read_verdict(f, target, m, &v) &&
 		    (named || !verdict_is_retired(&m->result, v)))
 			return true;
 	return false;
@@ -31,7 +31,7 @@ static bool print_target_status(const struct fleet *f, const char *target,
 		return !named;
 	}
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
-		if (fleet_judge(f, target, m, &v)) {
+		if (fleet_read_verdict(f, target, m, &v)) {
 			/* In text output, omit where files were moved aside;
 			 * `deploy push` has already shown that. */
 			if (!f->json)

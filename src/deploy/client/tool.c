@@ -5,20 +5,20 @@
 #include <spawn.h>
 #include <sys/wait.h>
 
-const char *tool_folder(void)
+const char *tool_temp_folder(void)
 {
 	const char *folder = getenv("TMPDIR");
 
 	return folder != NULL && *folder != '\0' ? folder : "/var/tmp";
 }
 
-FILE *tool_file(const char *text, size_t n)
+FILE *tool_temp_file(const char *text, size_t n)
 {
-	FILE *file = archive_temporary(tool_folder());
+	FILE *file = archive_temporary(tool_temp_folder());
 
 	if (file == NULL || pwrite(fileno(file), text, n, 0) == (ssize_t)n)
 		return file;
-	error_set("cannot write to %s; set TMPDIR", tool_folder());
+	error_set("cannot write to %s; set TMPDIR", tool_temp_folder());
 	fclose(file);
 	return NULL;
 }
@@ -45,7 +45,7 @@ bool tool_sign(struct buf *text, const char *space, const char *key)
 {
 	const char *argv[] = { "ssh-keygen", "-q", "-Ysign", "-n",
 			       space,        "-f", key,      NULL };
-	FILE *file = tool_file(text->data, text->len);
+	FILE *file = tool_temp_file(text->data, text->len);
 	int status;
 	bool ok;
 

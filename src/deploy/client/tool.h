@@ -5,10 +5,10 @@
 #include "deploy/disk/archive.h"
 
 /* Returns the folder for temporary files. */
-const char *tool_folder(void);
+const char *tool_temp_folder(void);
 /* Returns a temporary file that contains `text` and is positioned at its start,
  * or NULL on error. */
-FILE *tool_file(const char *text, size_t n);
+FILE *tool_temp_file(const char *text, size_t n);
 /* Runs a program that keeps the terminal, so it can ask for a passphrase.
  * `file` is its stdin and stdout, so the output follows the input there. With
  * `quiet`, stderr goes there too. Returns the exit status, or -1 with the error

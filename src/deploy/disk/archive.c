@@ -123,14 +123,15 @@ static bool pack_node(void *sink, const struct tree_node *node)
 		       st->st_gid, st->st_mode, size, node->path);
 	} else {
 		FORMAT(header, "%c %o %" PRId64 " %s", type,
-		       tree_plain_mode(node->folder, node->name, st->st_mode) &
+		       tree_mode_without_acl(node->folder, node->name,
+					     st->st_mode) &
 			       ENTRY_MODE_MASK,
 		       size, node->path);
 		if (type == '?' || (uint64_t)size > CONTENT_MAX)
 			return FAIL(
 				"%s: not a folder, link or file of up to 8 GiB",
 				node->path);
-		if (!entry_next(&s->last, header) ||
+		if (!entry_parse_next(&s->last, header) ||
 		    (type == 'l' && !s->outside_links &&
 		     !entry_check_link(node->path, link)))
 			return false;
@@ -306,7 +307,7 @@ bool archive_unpack(FILE *in, const char *root, bool outside_links)
 		header[n++] = (char)c;
 		if (c != '\0')
 			continue;
-		if (!entry_next(&entry, header) ||
+		if (!entry_parse_next(&entry, header) ||
 		    !unpack_entry(in, &entry, root, outside_links))
 			return false;
 		n = 0;

@@ -48,18 +48,19 @@ bool tree_database_of(const char *path, char database[PATH_MAX]);
 bool tree_is_text(int folder, const char *name);
 /* Visits each name that occurs in either of the open folders `folder` and
  * `other`, once. `other` may be -1. The nodes' `stat` is not filled in. */
-bool tree_each(const struct tree_node *node, int folder, int other,
-	       bool (*visit)(void *, const struct tree_node *), void *ctx);
+bool tree_for_each_child(const struct tree_node *node, int folder, int other,
+			 bool (*visit)(void *, const struct tree_node *),
+			 void *ctx);
 /* Renames an entry, unless the new name exists. A failure sets errno, but not
  * error_text(). */
 bool tree_move(int from, const char *name, int to, const char *new_name);
 /* Exchanges two entries atomically. Either may be missing. */
 bool tree_swap(int a, const char *a_name, int b, const char *b_name);
 /* Gets the result of lstat, or zeros if the entry is missing. */
-bool tree_look(int folder, const char *name, struct stat *st);
+bool tree_stat_if_exists(int folder, const char *name, struct stat *st);
 /* Returns `mode` with the owning group's real permissions. For a file with an
  * ACL, stat reports the ACL's mask in those bits. */
-mode_t tree_plain_mode(int folder, const char *name, mode_t mode);
+mode_t tree_mode_without_acl(int folder, const char *name, mode_t mode);
 bool tree_remove(const char *root);
 /* Returns 'd' for a folder, 'f' for a file, 'l' for a link, '?' for a special
  * file, and 0 for the mode 0. */

@@ -11,7 +11,7 @@
 static bool install_fetched_notice(void *store, const char *text,
 				   uint64_t serial)
 {
-	if (!keystore_take(store, text, serial))
+	if (!keystore_apply_notice(store, text, serial))
 		SAY("%s", error_text());
 	return true;
 }
@@ -38,7 +38,8 @@ static int report_key_state(const struct keystore *k, const struct fetcher *f)
 		SAY("the seeds refuse the key in %s; run " PEER_COMMAND
 		    " join --update with a current join file" OR_FILTER,
 		    k->key_path);
-	if (k->notice.text == NULL || notice_brings(&k->notice, &k->keys.v[0]))
+	if (k->notice.text == NULL ||
+	    notice_distributes_key(&k->notice, &k->keys.v[0]))
 		return state == KEY_CURRENT ? EXIT_DONE : EXIT_FAILED;
 	SAY("the key in %s is not that of the notice; unless it is newer, copy "
 	    "the file from a working machine",

@@ -35,7 +35,7 @@ static enum kind first_lost_connection_kind(const char *before,
 	return k;
 }
 
-bool contact_exists(const char *answer)
+bool contact_has_connection(const char *answer)
 {
 	enum kind k = SEED;
 
@@ -44,7 +44,8 @@ bool contact_exists(const char *answer)
 	return k < KINDS;
 }
 
-bool contact_kept(const char *before, const char *after, bool may_relay)
+bool contact_check_none_lost(const char *before, const char *after,
+			     bool may_relay)
 {
 	enum kind lost = first_lost_connection_kind(before, after);
 
@@ -52,13 +53,14 @@ bool contact_kept(const char *before, const char *after, bool may_relay)
 			    ? DIRECT
 			    : KINDS))
 		return FAIL("%s", kinds[lost].error);
-	return contact_exists(after) || FAIL("the agent reports no connection");
+	return contact_has_connection(after) ||
+	       FAIL("the agent reports no connection");
 }
 
 bool contact_is_down(const char *before, const char *after)
 {
 	return first_lost_connection_kind(before, after) <= NAMES ||
-	       !contact_exists(after);
+	       !contact_has_connection(after);
 }
 
 bool contact_needs_relay(const char *before, const char *after)

@@ -11,11 +11,12 @@
 #define CONTACT_SEED "{\"seed\":true}"
 
 /* Returns whether any kind of connection works. */
-bool contact_exists(const char *answer);
+bool contact_has_connection(const char *answer);
 /* Checks that every kind of connection that worked before still works. With
  * `may_relay`, incoming connections may be relayed by a seed instead, unless a
  * local seed's port was already unreachable. */
-bool contact_kept(const char *before, const char *after, bool may_relay);
+bool contact_check_none_lost(const char *before, const char *after,
+			     bool may_relay);
 /* Returns whether the machine's outgoing connections have stopped working, as
  * when its uplink or its name server is down. */
 bool contact_is_down(const char *before, const char *after);

@@ -45,7 +45,7 @@ static bool is_in_depth_first_order(const struct entry *previous,
 		       (*before == '/' ? 0 : (unsigned char)*before);
 }
 
-bool entry_next(struct entry *e, const char *header)
+bool entry_parse_next(struct entry *e, const char *header)
 {
 	struct entry next = { .type = *header };
 	const char *at = header;

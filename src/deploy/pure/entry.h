@@ -24,7 +24,7 @@ struct entry {
 /* Parses the next entry's header into *e, which holds the previous entry. Fails
  * unless the entries are in order and the parent is an earlier folder, so that
  * no path leads through a link or occurs twice. */
-bool entry_next(struct entry *e, const char *header);
+bool entry_parse_next(struct entry *e, const char *header);
 /* Checks that a link at this path stays inside the content. */
 bool entry_check_link(const char *path, const char *link);
 

@@ -26,7 +26,7 @@ static const char *find_notice_signing_key(char *line)
 	char *key = line != NULL ? strstr(line, "AAAA") : NULL;
 
 	if (key == NULL || *names == '#' ||
-	    !text_lists(names, ',', NOTICE_IDENTITY, 1))
+	    !text_list_contains(names, ',', NOTICE_IDENTITY, 1))
 		return NULL;
 	key[-1] = '\0';
 	if (strstr(line, "cert-authority") != NULL)
@@ -36,9 +36,9 @@ static const char *find_notice_signing_key(char *line)
 		return key;
 	line += strlen(NAMESPACES);
 	spaces = strsep(&line, "\"");
-	return text_lists(spaces, ',', "*", 1) ||
-			       text_lists(spaces, ',', NOTICE_NAMESPACE,
-					  strlen(NOTICE_NAMESPACE))
+	return text_list_contains(spaces, ',', "*", 1) ||
+			       text_list_contains(spaces, ',', NOTICE_NAMESPACE,
+						  strlen(NOTICE_NAMESPACE))
 		       ? key
 		       : NULL;
 }
@@ -69,21 +69,21 @@ void report_limit_signers(struct machine_report *r, const char *lasting)
 	FORMAT(all, "%s", r->signers);
 	FORMAT(r->signers, "-");
 	for (const char *print; (print = strsep(&rest, ",")) != NULL;)
-		if (text_lists(lasting, ',', print, strlen(print)))
+		if (text_list_contains(lasting, ',', print, strlen(print)))
 			end = stpcpy(stpcpy(end, end > r->signers ? "," : ""),
 				     print);
 		else
 			r->forgets |= strcmp(print, "-") != 0;
 }
 
-bool report_trusts(const struct machine_report *r, const char *signature)
+bool report_trusts_signer(const struct machine_report *r, const char *signature)
 {
 	char key[RELEASE_MAX], print[HASH_HEX + 1];
 
 	if (!signature_key(signature, key))
 		return false;
 	fingerprint_public_key(key, print);
-	return text_lists(r->signers, ',', print, FINGERPRINT_TEXT);
+	return text_list_contains(r->signers, ',', print, FINGERPRINT_TEXT);
 }
 
 /* Returns the report's MAC under the network key. It needs no domain separator,
@@ -119,7 +119,7 @@ void report_format_fault(const char *run, const char *error,
 		utf8_shorten(out, REPORT_MAX + 1);
 }
 
-const char *report_fault(const char *text, const char *run)
+const char *report_parse_fault(const char *text, const char *run)
 {
 	return text != NULL && text_skip(&text, "! ") &&
 			       text_skip(&text, run) && text_skip(&text, " ")
@@ -154,7 +154,7 @@ bool report_parse(const char *text, const struct member_key *key,
 	return true;
 }
 
-bool report_status_has(const char *status, const struct keyring *keys)
+bool report_status_matches_keys(const char *status, const struct keyring *keys)
 {
 	char ids[KEYRING_MAX * (KEY_ID_TEXT + 1) + 1] = "";
 	struct answer_field links = answer_field(status, "keys");
@@ -164,7 +164,7 @@ bool report_status_has(const char *status, const struct keyring *keys)
 		       key_id_text(&keys->v[i].id).s);
 	for (char *rest = links.s, *id;
 	     *links.s != '\0' && (id = strsep(&rest, " ")) != NULL;)
-		if (!text_lists(ids, ' ', id, strlen(id)))
+		if (!text_list_contains(ids, ' ', id, strlen(id)))
 			return false;
 	return answer_is(status, "key_ids", ids);
 }

@@ -32,7 +32,8 @@ void report_set_signers(struct machine_report *r, const char *list);
  * a reboot. Sets r->forgets if any is removed. */
 void report_limit_signers(struct machine_report *r, const char *lasting);
 /* Returns whether the machine trusts the key that has made this signature. */
-bool report_trusts(const struct machine_report *r, const char *signature);
+bool report_trusts_signer(const struct machine_report *r,
+			  const char *signature);
 void report_format(const struct machine_report *r, const struct member_key *key,
 		   char out[REPORT_MAX + 1]);
 /* Formats the error report that an agent publishes if it cannot use its key
@@ -41,13 +42,13 @@ void report_format_fault(const char *run, const char *error,
 			 char out[REPORT_MAX + 1]);
 /* Returns the message of an error report, or NULL if `text` is no error report
  * from this run of the daemon. */
-const char *report_fault(const char *text, const char *run);
+const char *report_parse_fault(const char *text, const char *run);
 /* Parses a report, and sets out->proven if it was made with this network key.
  * Fails if `text` is NULL or malformed. */
 bool report_parse(const char *text, const struct member_key *key,
 		  struct machine_report *out);
 /* Returns whether a daemon's `status` answer shows exactly these network keys,
  * and no connection that uses any other key. */
-bool report_status_has(const char *status, const struct keyring *keys);
+bool report_status_matches_keys(const char *status, const struct keyring *keys);
 
 #endif

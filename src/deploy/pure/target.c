@@ -53,7 +53,7 @@ const char *step_name(enum target_step step)
 	"(" RUNS_CONTENT "|" MODE_OPTION "(0?" digit "[0-7]{3}|" \
 	"([^ ]*,)?([ugoa]*" who "[ugoa]*)?[+=][rwxXt]*s))"
 
-unsigned target_set_ids(const struct target *t)
+unsigned target_permitted_setid_bits(const struct target *t)
 {
 	const char *command = t->steps[STEP_PREPARE];
 
@@ -61,10 +61,10 @@ unsigned target_set_ids(const struct target *t)
 	       (text_match(SETS("[2367]", "[ga]"), command) >= 0 ? 02000U : 0);
 }
 
-bool target_drops_set_ids(const struct target *t, unsigned mode, bool whole)
+bool target_drops_setid_bits(const struct target *t, unsigned mode, bool whole)
 {
 	mode &= whole && t->mode >= 0 ? ~(unsigned)t->mode & 06000 : 06000;
-	return mode != 0 && (mode & ~target_set_ids(t)) != 0;
+	return mode != 0 && (mode & ~target_permitted_setid_bits(t)) != 0;
 }
 
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1])
@@ -80,7 +80,7 @@ bool tags_match(const char *wanted, const char *tags)
 {
 	for (size_t n; *wanted != '\0'; wanted += n + (wanted[n] == ',')) {
 		n = strcspn(wanted, ",");
-		if (!text_lists(tags, ',', wanted, n))
+		if (!text_list_contains(tags, ',', wanted, n))
 			return false;
 	}
 	return true;
@@ -113,7 +113,7 @@ static bool parse_yes_no(bool *on, const char *value)
 static const char *keep_character_error(const char *p, bool first)
 {
 	size_t n = strlen(p), bytes;
-	char quote = typed_quote(p, n, &bytes);
+	char quote = typed_quote_to_ascii(p, n, &bytes);
 
 	if (typed_blank(p, n) > 1 || (iscntrl((uint8_t)*p) && *p != '\t'))
 		return "has a no-break space or an invisible character; retype "
@@ -144,9 +144,9 @@ static const char *keep_fault(struct target *t, const char *typed,
 {
 	const char *fault = NULL;
 
-	t->keep_quoted =
-		typed_quote(typed, strlen(typed), &(size_t){ 0 }) != '\0' &&
-		strpbrk(value, " \t") != NULL;
+	t->keep_quoted = typed_quote_to_ascii(typed, strlen(typed),
+					      &(size_t){ 0 }) != '\0' &&
+			 strpbrk(value, " \t") != NULL;
 	/* Without a wildcard, the quotes are probably meant to group a name. */
 	if (t->keep_quoted && strpbrk(value, "*?[") == NULL)
 		return KEEP_QUOTES;

@@ -51,11 +51,11 @@ bool target_name(const char **text, char name[TARGET_NAME_MAX + 1]);
  * that the prepare command sets explicitly. An archive must not smuggle them
  * in, because its signer may have no right to root. If the command runs the
  * content, that has root anyway, so both bits are permitted. */
-unsigned target_set_ids(const struct target *t);
+unsigned target_permitted_setid_bits(const struct target *t);
 /* Returns whether a file of this mode has a setuid or setgid bit that the
  * target does not permit. `whole` means that the file is the entire content, so
  * the target's `mode` setting applies. */
-bool target_drops_set_ids(const struct target *t, unsigned mode, bool whole);
+bool target_drops_setid_bits(const struct target *t, unsigned mode, bool whole);
 const char *step_name(enum target_step step);
 /* Returns whether a machine with these tags has all that are wanted. */
 bool tags_match(const char *wanted, const char *tags);

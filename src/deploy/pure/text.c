@@ -56,7 +56,8 @@ bool text_word(const char **text, char *out, size_t size)
 	       text_format(out, size, "%.*s", (int)n, *text - n);
 }
 
-bool text_lists(const char *list, char separator, const char *item, size_t n)
+bool text_list_contains(const char *list, char separator, const char *item,
+			size_t n)
 {
 	for (size_t length;; list += length + 1) {
 		length = strcspn(list, (char[]){ separator, '\n', '\0' });

@@ -27,7 +27,8 @@ bool text_number(const char **text, uint64_t max, uint64_t *number);
 bool text_word(const char **text, char *out, size_t size);
 /* Returns whether the n bytes at `item` are an element of the list, which ends
  * at a newline or NUL. */
-bool text_lists(const char *list, char separator, const char *item, size_t n);
+bool text_list_contains(const char *list, char separator, const char *item,
+			size_t n);
 /* Returns where the first group of an extended regular expression ends, or -1
  * without a match. */
 int text_match(const char *pattern, const char *text);

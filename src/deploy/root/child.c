@@ -20,7 +20,7 @@ const char *child_default_user(const char *config)
 		       : NULL;
 }
 
-bool child_become(const char *name)
+bool child_switch_user(const char *name)
 {
 	const struct passwd *user;
 

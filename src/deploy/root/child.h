@@ -8,7 +8,7 @@
  * with the system's configuration file. Otherwise returns NULL. */
 const char *child_default_user(const char *config);
 /* Becomes this user, unless it is NULL, and forbids gaining privileges. */
-bool child_become(const char *user);
+bool child_switch_user(const char *user);
 /* Makes `channel` the process's stdin, and closes the inherited file
  * descriptors except stdout, stderr and `other` (-1 for none). It starts a new
  * session, so that the process cannot inject input into root's terminal. */

@@ -40,7 +40,7 @@ static bool check_daemon_keys(const struct keystore *k, const char *kind,
 	enum err e =
 		control_call_within(path, command, ANSWER_MS, &status, &answer);
 	bool current = e == ERR_OK && status == 0 &&
-		       report_status_has(buf_said(&answer), &k->keys);
+		       report_status_matches_keys(buf_said(&answer), &k->keys);
 
 	count->current += current;
 	/* A refused connection means a stale socket of a killed daemon. */
@@ -84,8 +84,8 @@ struct daemons daemons_check(const struct keystore *k, const char *kind,
 	return count;
 }
 
-void daemons_tell(const struct keystore *k, const char *kind,
-		  const char *command)
+void daemons_send_command(const struct keystore *k, const char *kind,
+			  const char *command)
 {
 	DIR *sockets = opendir(k->config.control.directory);
 	struct buf answer = { 0 };

@@ -19,7 +19,7 @@ struct daemons {
 struct daemons daemons_check(const struct keystore *k, const char *kind,
 			     enum remedy remedy);
 /* Sends a command to each local daemon of a kind, and ignores the answers. */
-void daemons_tell(const struct keystore *k, const char *kind,
-		  const char *command);
+void daemons_send_command(const struct keystore *k, const char *kind,
+			  const char *command);
 
 #endif

@@ -6,7 +6,7 @@
 bool durable_rename(const char *from, const char *to)
 {
 	return (rename(from, to) == 0 || FAIL("cannot replace %s: %m", to)) &&
-	       place_sync_path(trust_beside(to, "").text);
+	       place_sync_path(trust_path_beside_config(to, "").text);
 }
 
 bool durable_write(const char *path, const struct buf *text,
@@ -22,9 +22,11 @@ bool durable_write(const char *path, const struct buf *text,
  * folders. The file itself may belong to the daemon's user. */
 static bool resolve_in_trusted_folder(const char *path, char real[PATH_MAX])
 {
-	return trust_path(trust_beside(path, ".").text, false) &&
+	return trust_check_path(trust_path_beside_config(path, ".").text,
+				false) &&
 	       (realpath(path, real) != NULL || FAIL("%s: %m", path)) &&
-	       trust_path(trust_beside(real, ".").text, false);
+	       trust_check_path(trust_path_beside_config(real, ".").text,
+				false);
 }
 
 bool durable_replace(const char *path, const struct buf *text)
@@ -34,11 +36,12 @@ bool durable_replace(const char *path, const struct buf *text)
 
 	return resolve_in_trusted_folder(path, real) &&
 	       (stat(real, &st) == 0 || FAIL("%s: %m", real)) &&
-	       durable_write(real, text,
-			     (struct rights){ st.st_uid, st.st_gid,
-					      tree_plain_mode(AT_FDCWD, real,
+	       durable_write(
+		       real, text,
+		       (struct rights){ st.st_uid, st.st_gid,
+					tree_mode_without_acl(AT_FDCWD, real,
 							      st.st_mode) &
-						      0777 });
+						0777 });
 }
 
 bool durable_sync(const char *path)
@@ -46,7 +49,7 @@ bool durable_sync(const char *path)
 	char real[PATH_MAX];
 
 	return resolve_in_trusted_folder(path, real) &&
-	       place_sync_path(trust_beside(real, "").text);
+	       place_sync_path(trust_path_beside_config(real, "").text);
 }
 
 static bool is_mount_point(const char *path, const char *folder)
@@ -68,7 +71,7 @@ bool durable_can_replace(const char *path)
 
 	if (!resolve_in_trusted_folder(path, real))
 		return false;
-	folder = trust_beside(real, ".");
+	folder = trust_path_beside_config(real, ".");
 	/* A read-only mode (EACCES) does not prevent replacing the file, but
 	 * the "immutable" attribute does. */
 	if (access(folder.text, W_OK) != 0 ||

@@ -16,7 +16,7 @@
 #define KEY_FILE "machine-key"
 #define KNOWN_FILE "known-machines"
 #define LOCK_RETRY_MS 10
-#define BESIDE(k, name) (trust_beside((k)->path, name).text)
+#define BESIDE(k, name) (trust_path_beside_config((k)->path, name).text)
 
 /* The offsets of two byte-range locks in NOTICE_LOCK: one guards changes to the
  * files, and the running agent holds the other. */
@@ -28,15 +28,17 @@ bool keystore_init(struct keystore *k, const char *config)
 	k->lock_wait_ms = 15000;
 	/* Disable core dumps, which would contain the keys. */
 	prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L);
-	return trust_absolute(k->path, config, SYSTEM_CONFIG);
+	return trust_make_absolute(k->path, config, SYSTEM_CONFIG);
 }
 
 static struct hash hash_file_metadata(const struct keystore *k)
 {
-	const struct path beside[] = { trust_beside(k->path, NOTICE_FILE),
-				       trust_beside(k->path, NEXT_FILE),
-				       trust_beside(k->path, KEY_FILE),
-				       trust_beside(k->path, SIGNERS) };
+	const struct path beside[] = {
+		trust_path_beside_config(k->path, NOTICE_FILE),
+		trust_path_beside_config(k->path, NEXT_FILE),
+		trust_path_beside_config(k->path, KEY_FILE),
+		trust_path_beside_config(k->path, SIGNERS)
+	};
 	const char *paths[] = {
 		k->path,        k->key_path,    beside[0].text,
 		beside[1].text, beside[2].text, beside[3].text
@@ -51,7 +53,7 @@ static struct hash hash_file_metadata(const struct keystore *k)
 		marks[i][1] = st.st_ctim.tv_sec;
 		marks[i][2] = st.st_ctim.tv_nsec;
 	}
-	marks[0][0] ^= dropins_stamp(k->path);
+	marks[0][0] ^= dropins_fingerprint(k->path);
 	return hash_of(marks, sizeof marks);
 }
 
@@ -75,7 +77,7 @@ static bool read_secret(const char *path, char *text, size_t size)
 
 static bool load_secrets(struct keystore *k)
 {
-	struct path own = trust_beside(k->path, KEY_FILE);
+	struct path own = trust_path_beside_config(k->path, KEY_FILE);
 	char text[KEYRING_TEXT_MAX + 1];
 	const char *why = "";
 	unsigned line;
@@ -85,7 +87,7 @@ static bool load_secrets(struct keystore *k)
 		   FAIL("%s: %s", k->key_path, why));
 
 	if (ok && (access(own.text, F_OK) == 0 || errno != ENOENT)) {
-		ok = trust_path(own.text, false) &&
+		ok = trust_check_path(own.text, false) &&
 		     read_secret(own.text, text, sizeof text);
 		machine_key_parse(ok ? text : "", &k->own);
 	}
@@ -98,8 +100,8 @@ static bool load_secrets(struct keystore *k)
  * and all machine keys count as newly seen. */
 static void load_notice_and_known_keys(struct keystore *k)
 {
-	struct path notice = trust_beside(k->path, NOTICE_FILE);
-	struct path known = trust_beside(k->path, KNOWN_FILE);
+	struct path notice = trust_path_beside_config(k->path, NOTICE_FILE);
+	struct path known = trust_path_beside_config(k->path, KNOWN_FILE);
 	struct buf text = { 0 };
 
 	if (access(notice.text, F_OK) == 0 &&
@@ -127,13 +129,14 @@ bool keystore_load(struct keystore *k)
 	crypto_wipe(&k->own, sizeof k->own);
 	notice_free(&k->notice);
 	key_list_free(&k->known.all);
-	if (!trust_config(k->path, &k->config))
+	if (!trust_load_config(k->path, &k->config))
 		return false;
 	if (config_go_home(&k->config, getenv("HOME"), &fault) != ERR_OK)
 		return FAIL("%s: %s", k->path, fault.why);
 	if (*key_file == '\0')
 		return FAIL("%s has no [security] key_file", k->path);
-	if (!trust_absolute(k->key_path, key_file, "") || !load_secrets(k)) {
+	if (!trust_make_absolute(k->key_path, key_file, "") ||
+	    !load_secrets(k)) {
 		keyring_wipe(&k->keys);
 		return false;
 	}
@@ -148,9 +151,9 @@ static int fcntl_lock_byte(struct keystore *k, int command, short type,
 			   off_t byte)
 {
 	struct flock lock = { .l_type = type, .l_start = byte, .l_len = 1 };
-	struct path path = trust_beside(k->path, NOTICE_LOCK);
+	struct path path = trust_path_beside_config(k->path, NOTICE_LOCK);
 
-	if (k->lock_fd < 0 && !trust_path(BESIDE(k, "."), false))
+	if (k->lock_fd < 0 && !trust_check_path(BESIDE(k, "."), false))
 		return -1;
 	if (k->lock_fd < 0)
 		k->lock_fd =
@@ -187,12 +190,12 @@ void keystore_unlock(struct keystore *k)
 	fcntl_lock_byte(k, F_SETLK, F_UNLCK, BYTE_OF_CHANGES);
 }
 
-bool keystore_claim(struct keystore *k)
+bool keystore_take_agent_lock(struct keystore *k)
 {
 	return fcntl_lock_byte(k, F_SETLK, F_WRLCK, BYTE_OF_AGENT) >= 0;
 }
 
-bool keystore_is_claimed(struct keystore *k)
+bool keystore_is_agent_running(struct keystore *k)
 {
 	return fcntl_lock_byte(k, F_GETLK, F_WRLCK, BYTE_OF_AGENT) == F_WRLCK;
 }
@@ -202,10 +205,11 @@ bool keystore_verify(const struct keystore *k, const char *text,
 {
 	struct signed_text s = { text, notice_signature(text), NOTICE_NAMESPACE,
 				 NOTICE_IDENTITY, "everything" };
-	struct path scratch = trust_beside(k->path, NOTICE_FILE ".signature");
+	struct path scratch =
+		trust_path_beside_config(k->path, NOTICE_FILE ".signature");
 	char signer[SIGNER_MAX];
 	bool ok = (s.signature != NULL || FAIL("it ends in no signature")) &&
-		  trust_signature(&s, k->path, scratch.text, signer);
+		  trust_verify_signature(&s, k->path, scratch.text, signer);
 
 	return ok && notice_parse(text, out);
 }
@@ -264,7 +268,7 @@ static bool install_key_from_notice(struct keystore *k,
 				    const struct key_notice *n)
 {
 	struct keyring keys = { .n = 1 };
-	struct path join = trust_beside(k->path, "join");
+	struct path join = trust_path_beside_config(k->path, "join");
 	/* 3 more bytes for a byte order mark. */
 	char magic[sizeof JOIN_MAGIC + 3];
 	bool ok;
@@ -274,7 +278,7 @@ static bool install_key_from_notice(struct keystore *k,
 	/* Accept a notice without a key for this machine only if it lists the
 	 * revoked key itself. Otherwise that key would later be mistaken for
 	 * one that was installed by hand. */
-	if (!notice_open(n, &k->own, &keys.v[0]))
+	if (!notice_decrypt_key(n, &k->own, &keys.v[0]))
 		return notice_revokes(n, NULL, &k->keys) ||
 		       FAIL("it has no key for this machine");
 	if (read_secret(join.text, magic, sizeof magic) &&
@@ -297,7 +301,8 @@ bool keystore_install(struct keystore *k)
 /* The key is installed before the notice is saved, because the previous notice
  * may be the only evidence that the old key is revoked. After a crash in
  * between, the seeds supply the notice again. */
-bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
+bool keystore_apply_notice(struct keystore *k, const char *text,
+			   uint64_t serial)
 {
 	struct key_notice n = { 0 };
 	bool ok = keystore_lock(k);
@@ -305,7 +310,7 @@ bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
 	if (ok) {
 		ok = (serial > 0 && serial <= k->notice.head.serial) ||
 		     (keystore_verify(k, text, &n) &&
-		      notice_may_follow(&n, &k->notice, &k->keys) &&
+		      notice_may_replace(&n, &k->notice, &k->keys) &&
 		      install_key_from_notice(k, &n) && keystore_save(k, &n) &&
 		      keystore_load(k));
 		keystore_unlock(k);
@@ -317,7 +322,8 @@ bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
 
 static bool generate_machine_key(struct keystore *k)
 {
-	struct path fresh = trust_beside(k->path, KEY_FILE DURABLE_SUFFIX);
+	struct path fresh =
+		trust_path_beside_config(k->path, KEY_FILE DURABLE_SUFFIX);
 	char *name = k->config.peer.about.name, output[ERROR_MAX];
 	char *argv[] = { "ssh-keygen", "-qted25519", "-N",       "",  "-C",
 			 name,         "-f",         fresh.text, NULL };
@@ -335,17 +341,17 @@ static bool generate_machine_key(struct keystore *k)
 }
 
 /* machine-key.pub is rewritten from the private key whenever the two differ. */
-bool keystore_renew_own(struct keystore *k, const char *daemon_name)
+bool keystore_renew_machine_key(struct keystore *k, const char *daemon_name)
 {
 	const char *name = k->config.peer.about.name;
-	struct path path = trust_beside(k->path, KEY_FILE ".pub");
+	struct path path = trust_path_beside_config(k->path, KEY_FILE ".pub");
 	struct buf old = { 0 }, text = { 0 };
 	bool ok = true;
 
 	if (*k->own.name == '\0' ||
 	    (strcmp(k->own.name, name) != 0 &&
 	     strcmp(daemon_name, name) == 0) ||
-	    (notice_brings(&k->notice, &k->keys.v[0]) &&
+	    (notice_distributes_key(&k->notice, &k->keys.v[0]) &&
 	     notice_excludes(&k->notice, k->own.public_key)))
 		ok = generate_machine_key(k);
 	buf_fmt(&text, "ssh-ed25519 %s %s\n", k->own.public_key, k->own.name);

@@ -80,7 +80,7 @@ static bool visit_entries(void *visitor, const struct tree_node *node)
 	if (!S_ISDIR(node->stat.st_mode))
 		return true;
 	fd = tree_open(node->folder, node->name);
-	ok = tree_each(node, fd, -1, v->visit, v->ctx);
+	ok = tree_for_each_child(node, fd, -1, v->visit, v->ctx);
 	files_close(fd);
 	return ok;
 }
@@ -186,7 +186,7 @@ static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 	ok = ok && (!(wanted || p.back) || copy_permissions(from, to)) &&
 	     (old < 0 || copy_permissions(old, from));
 	ok = (ok || FAIL("%s: %m", node->path)) &&
-	     tree_each(node, p.live, p.staged, swap_node, &p);
+	     tree_for_each_child(node, p.live, p.staged, swap_node, &p);
 	if (ok && !wanted &&
 	    unlinkat(parent->live, node->name, AT_REMOVEDIR) != 0 &&
 	    errno != ENOTEMPTY)
@@ -232,7 +232,7 @@ static bool count_files_by_origin(void *origins, const struct tree_node *node)
 	int fd = tree_open(node->folder, node->name);
 
 	if (fd >= 0)
-		tree_each(node, fd, -1, count_files_by_origin, o);
+		tree_for_each_child(node, fd, -1, count_files_by_origin, o);
 	else if (is_added_by_release(o->place, node->path))
 		o->released++;
 	else
@@ -269,9 +269,9 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	char indexed[PATH_MAX];
 
 	format_index_path(p->place, node->path, "", indexed);
-	if (!tree_look(p->live, node->name, &live) ||
-	    !tree_look(p->staged, node->name, &staged) ||
-	    !tree_look(AT_FDCWD, indexed, &old))
+	if (!tree_stat_if_exists(p->live, node->name, &live) ||
+	    !tree_stat_if_exists(p->staged, node->name, &staged) ||
+	    !tree_stat_if_exists(AT_FDCWD, indexed, &old))
 		return false;
 	present.folder = live.st_mode != 0 ? p->live : p->staged;
 	if (tree_is_kept(&present))

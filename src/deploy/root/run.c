@@ -26,7 +26,7 @@ static int stop_fd = -1;
 static struct buf printed; /* the output of the last run_program */
 static struct step_failure failure;
 
-void run_stop_at(int fd)
+void run_set_stop_fd(int fd)
 {
 	stop_fd = fd;
 }
@@ -145,7 +145,7 @@ void run_exit_at_shutdown(void)
 	error_set("%s", error);
 }
 
-struct step_failure *run_failure(void)
+struct step_failure *run_last_step_failure(void)
 {
 	return &failure;
 }

@@ -21,7 +21,7 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 void run_await_boot(void);
 bool run_is_shutting_down(void);
 /* Makes run_program terminate its program as soon as `fd` becomes readable. */
-void run_stop_at(int fd);
+void run_set_stop_fd(int fd);
 /* Returns whether logind has a shutdown that is due within near_ms. */
 bool run_is_shutdown_scheduled(int64_t near_ms);
 /* Returns whether a shutdown has begun, or is due within near_ms. */
@@ -39,6 +39,6 @@ bool run_step(const struct target *t, enum target_step step);
 bool run_health(const struct target *t);
 /* Returns the last failed step and its output, which is empty if there is
  * nothing to log. The caller frees the output before the next step runs. */
-struct step_failure *run_failure(void);
+struct step_failure *run_last_step_failure(void);
 
 #endif

@@ -62,7 +62,7 @@ bool signers_read(const char *path, bool bare, struct buf *list)
 
 bool signers_check(const char *config, const char *replaced)
 {
-	struct path path = trust_beside(config, SIGNERS);
+	struct path path = trust_path_beside_config(config, SIGNERS);
 	struct buf list = { 0 };
 	char real[PATH_MAX];
 	bool ok = realpath(path.text, real) == NULL ||

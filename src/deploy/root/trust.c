@@ -53,12 +53,13 @@ static bool check_path_trusted(const char *path, bool last, unsigned links)
 	}
 }
 
-bool trust_path(const char *path, bool sticky)
+bool trust_check_path(const char *path, bool sticky)
 {
 	return check_path_trusted(path, !sticky, 0);
 }
 
-bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback)
+bool trust_make_absolute(char out[PATH_MAX], const char *path,
+			 const char *fallback)
 {
 	char here[PATH_MAX] = "";
 
@@ -73,7 +74,7 @@ static bool read_trusted_file(const char *path, size_t max, struct buf *text)
 {
 	enum err e;
 
-	if (!trust_path(path, false))
+	if (!trust_check_path(path, false))
 		return false;
 	e = files_read_path(path, max, text);
 	if (typed_is_utf16(text->data, text->len))
@@ -91,7 +92,7 @@ bool trust_read(const char *path, size_t max, struct buf *text)
 	return ok;
 }
 
-struct path trust_beside(const char *config, const char *name)
+struct path trust_path_beside_config(const char *config, const char *name)
 {
 	struct path p;
 
@@ -102,10 +103,10 @@ struct path trust_beside(const char *config, const char *name)
 
 static bool is_trusted(const char *path)
 {
-	return trust_path(path, false);
+	return trust_check_path(path, false);
 }
 
-bool trust_config(const char *path, struct config *c)
+bool trust_load_config(const char *path, struct config *c)
 {
 	struct dropins d = { .is_trusted = is_trusted };
 	struct buf text = { 0 }, why = { 0 };
@@ -125,10 +126,10 @@ bool trust_config(const char *path, struct config *c)
 		      FAIL("%s has no [peer] name", path));
 }
 
-bool trust_machine(const char *config, struct about *machine)
+bool trust_read_name_and_tags(const char *config, struct about *machine)
 {
 	static struct config c;
-	bool ok = trust_config(config, &c);
+	bool ok = trust_load_config(config, &c);
 
 	*machine = c.peer.about;
 	return ok;
@@ -175,11 +176,11 @@ static void remove_temp_file(const struct temp_file *h)
 	errno = saved;
 }
 
-bool trust_signature(const struct signed_text *s, const char *config,
-		     const char *scratch, char signer[SIGNER_MAX])
+bool trust_verify_signature(const struct signed_text *s, const char *config,
+			    const char *scratch, char signer[SIGNER_MAX])
 {
 	struct temp_file signature = { .memory = -1 }, copy = { .memory = -1 };
-	struct path signers = trust_beside(config, SIGNERS);
+	struct path signers = trust_path_beside_config(config, SIGNERS);
 	const char *argv[] = {
 		"ssh-keygen", "-Yverify",          "-n", s->space,
 		"-f",         signers.text,        "-I", s->identity,
@@ -224,15 +225,17 @@ struct admission_facts trust_verify(const struct release *r, const char *config,
 				 SIGNATURE_NAMESPACE, identity, "this target" };
 
 	FORMAT(identity, "%s/%s", r->name, r->target_sha256);
-	e.signers_ms = (int64_t)tree_stat(trust_beside(config, SIGNERS).text)
+	e.signers_ms = (int64_t)tree_stat(
+			       trust_path_beside_config(config, SIGNERS).text)
 			       .st_mtime *
 		       1000;
 	errno = 0;
-	e.unable = !trust_machine(config, &e.machine);
+	e.unable = !trust_read_name_and_tags(config, &e.machine);
 	if (e.unable)
 		error_set("agent: %s", error_text());
 	else
-		e.verified = trust_signature(&s, config, scratch, e.signer);
-	e.unable |= !e.verified && decide_disk_fault(errno);
+		e.verified =
+			trust_verify_signature(&s, config, scratch, e.signer);
+	e.unable |= !e.verified && decide_is_disk_errno(errno);
 	return e;
 }

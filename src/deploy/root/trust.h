@@ -24,28 +24,29 @@ struct signed_text {
 };
 
 /* Makes `path`, or `fallback` if it is NULL, absolute. Symbolic links are not
- * resolved, so that trust_path can check them. */
-bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback);
+ * resolved, so that trust_check_path can check them. */
+bool trust_make_absolute(char out[PATH_MAX], const char *path,
+			 const char *fallback);
 /* Checks that only root and this user can change or redirect an absolute path.
  * With `sticky`, it may itself be a folder like /tmp. */
-bool trust_path(const char *path, bool sticky);
+bool trust_check_path(const char *path, bool sticky);
 /* Appends a file's content to `text`. Fails if another user could change the
  * file. */
 bool trust_read(const char *path, size_t max, struct buf *text);
 /* Returns the path of a file in the folder of the configuration. */
-struct path trust_beside(const char *config, const char *name);
+struct path trust_path_beside_config(const char *config, const char *name);
 /* Reads the configuration and its drop-in files. Fails if another user could
  * change them, or if they set no [peer] name. */
-bool trust_config(const char *path, struct config *c);
+bool trust_load_config(const char *path, struct config *c);
 /* Reads the machine's name and tags from the configuration, with the checks of
- * trust_config. */
-bool trust_machine(const char *config, struct about *machine);
+ * trust_load_config. */
+bool trust_read_name_and_tags(const char *config, struct about *machine);
 /* Verifies a signature against the signers file, and sets `signer` to the key's
  * comment or fingerprint. `scratch` is the path for a temporary file. With NULL
  * it uses a memfd, which works on a full disk but not in a process that has
  * disabled core dumps. */
-bool trust_signature(const struct signed_text *s, const char *config,
-		     const char *scratch, char signer[SIGNER_MAX]);
+bool trust_verify_signature(const struct signed_text *s, const char *config,
+			    const char *scratch, char signer[SIGNER_MAX]);
 /* Verifies a release against the current signers file and configuration.
  * `scratch` is the path for a temporary file, or NULL to use memory. */
 struct admission_facts trust_verify(const struct release *r, const char *config,

@@ -46,7 +46,7 @@ enum err backlog_add(struct backlog *b, const struct line *l)
 	return e;
 }
 
-enum err backlog_defer(struct backlog *b, const struct line *l)
+enum err backlog_add_deferred(struct backlog *b, const struct line *l)
 {
 	struct line dated = *l;
 	size_t at = b->frames.len;
@@ -235,13 +235,13 @@ static void rewind_and_compact(struct backlog *b)
 		buf_free(&b->frames);
 }
 
-void backlog_note_journal(struct backlog *b, uint64_t journal)
+void backlog_set_journal(struct backlog *b, uint64_t journal)
 {
 	b->journal = b->numbered == 0 || journal == b->journal ? journal : 0;
 }
 
-bool backlog_receipt(struct backlog *b, enum receipt_state state,
-		     const struct range *r)
+bool backlog_apply_receipt(struct backlog *b, enum receipt_state state,
+			   const struct range *r)
 {
 	uint64_t before = b->confirmed;
 
@@ -264,7 +264,7 @@ void backlog_disconnect(struct backlog *b)
 	rewind_and_compact(b);
 }
 
-void backlog_copy(struct backlog *b, struct buf *out)
+void backlog_copy_deferred(struct backlog *b, struct buf *out)
 {
 	size_t n, at = b->front;
 	const struct range *v = numbered_ranges(b, &n);
@@ -282,7 +282,7 @@ void backlog_copy(struct backlog *b, struct buf *out)
 	buf_free(&unsent);
 }
 
-struct range_list backlog_doubts(const struct backlog *b)
+struct range_list backlog_unresolved_ranges(const struct backlog *b)
 {
 	size_t n;
 	const struct range *v = numbered_ranges(b, &n);

@@ -31,7 +31,7 @@ struct backlog {
 	/* Counts of the messages in flight, with and without a sequence
 	 * number. */
 	uint64_t numbered, unnumbered;
-	/* The value of `added` after the last call of backlog_defer. */
+	/* The value of `added` after the last call of backlog_add_deferred. */
 	uint64_t deferred;
 	/* The value of `added` after the last message with a TTL. */
 	uint64_t expiring;
@@ -51,17 +51,18 @@ bool backlog_is_full(const struct backlog *b);
 enum err MUST_CHECK backlog_add(struct backlog *b, const struct line *l);
 /* Adds a message whose acknowledgement no caller waits for. The daemon may send
  * it before writing it to the journal (FRAME_DEFERRED). */
-enum err MUST_CHECK backlog_defer(struct backlog *b, const struct line *l);
+enum err MUST_CHECK backlog_add_deferred(struct backlog *b,
+					 const struct line *l);
 /* Appends the next unsent frames to *out. To keep the order, it appends nothing
  * while messages of an earlier connection may have to be sent again. */
 void backlog_send(struct backlog *b, struct buf *out);
 /* Records the journal id of a `numbered` receipt. Call it before
- * backlog_receipt, and also if the receipt has no ranges. */
-void backlog_note_journal(struct backlog *b, uint64_t journal);
+ * backlog_apply_receipt, and also if the receipt has no ranges. */
+void backlog_set_journal(struct backlog *b, uint64_t journal);
 /* Applies one range of sequence numbers from a daemon's receipt. Returns false
  * if it numbers more messages than were sent, or when out of memory. */
-bool backlog_receipt(struct backlog *b, enum receipt_state state,
-		     const struct range *r);
+bool backlog_apply_receipt(struct backlog *b, enum receipt_state state,
+			   const struct range *r);
 /* Records that the connection has ended. Sending pauses until the next daemon
  * has reported the outcome of the messages that have sequence numbers. */
 void backlog_disconnect(struct backlog *b);
@@ -69,9 +70,9 @@ void backlog_disconnect(struct backlog *b);
  * sequence number, for a restarted daemon to restore. Call it once for each
  * connection. Pass NULL for a daemon that accepts no copies: the journal id is
  * then changed, so that the daemon cannot report such messages as unsent. */
-void backlog_copy(struct backlog *b, struct buf *out);
+void backlog_copy_deferred(struct backlog *b, struct buf *out);
 /* Returns the ranges of messages whose outcome the next daemon must be asked
  * for. The list is valid until the backlog changes. */
-struct range_list backlog_doubts(const struct backlog *b);
+struct range_list backlog_unresolved_ranges(const struct backlog *b);
 
 #endif

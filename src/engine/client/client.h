@@ -37,7 +37,7 @@ struct client_state {
 	uint64_t added, confirmed, abandoned, unsent;
 };
 
-enum client_news {
+enum client_poll_result {
 	CLIENT_FINE,
 	/* A ping has just gone unanswered for [liveness] timeout. */
 	CLIENT_SILENT,
@@ -50,14 +50,14 @@ struct client *client_new(const struct member *program);
 void client_free(struct client *c);
 
 /* Returns the client's connection. The caller opens it with attach_daemon or
- * attach_member, and then calls client_begin. */
-struct attach *client_link(struct client *c);
-void client_begin(struct client *c);
+ * attach_member, and then calls client_on_connected. */
+struct attach *client_connection(struct client *c);
+void client_on_connected(struct client *c);
 /* Prepares a poll: queues pending frames for the daemon, and fills in fds.
  * Returns the timeout for poll, in milliseconds. */
 int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS]);
-enum client_news client_tend(struct client *c,
-			     const struct pollfd fds[CLIENT_FDS]);
+enum client_poll_result client_tend(struct client *c,
+				    const struct pollfd fds[CLIENT_FDS]);
 /* Asks the daemon to close the connection, after its last receipts. */
 void client_hang_up(struct client *c);
 /* Closes the connection without reading the daemon's last receipts. The daemon

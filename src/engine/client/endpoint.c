@@ -72,12 +72,12 @@ bool endpoint_is_member(const struct endpoint *e)
 	return e->role == ROLE_MEMBER;
 }
 
-bool endpoint_is_limited(const struct endpoint *e)
+bool endpoint_is_read_only(const struct endpoint *e)
 {
 	return e->role == ROLE_LIMITED;
 }
 
-uint16_t endpoint_daemon(struct endpoint *e)
+uint16_t endpoint_daemon_port(struct endpoint *e)
 {
 	return e->role == ROLE_CLIENT ? client_state(e->client).port : 0;
 }
@@ -101,7 +101,7 @@ struct balance endpoint_balance(struct endpoint *e)
 	return b;
 }
 
-void endpoint_name_socket(struct endpoint *e, struct buf *out)
+void endpoint_format_socket_path(struct endpoint *e, struct buf *out)
 {
 	const char *directory = e->me->config->control.directory;
 	unsigned port = client_state(e->client).port;
@@ -134,7 +134,7 @@ void endpoint_trouble(struct endpoint *e, struct buf *out)
 	} else {
 		buf_str(out,
 			"and the daemon of this machine does not answer at ");
-		endpoint_name_socket(e, out);
+		endpoint_format_socket_path(e, out);
 	}
 	endpoint_release(e);
 }
@@ -177,7 +177,7 @@ static bool is_ack_overdue(struct endpoint *e, int64_t progress_ms)
 		(now_ms - e->role_ms >= ANSWER_MS || e->role != ROLE_MEMBER));
 }
 
-int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms)
+int64_t route_check_daemon_grace(struct endpoint *e, int64_t limit_ms)
 {
 	int64_t end_ms;
 
@@ -221,7 +221,7 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 	uint64_t confirmed, before = 0;
 
 	for (;;) {
-		int64_t due_ms = route_await_daemon(e, limit_ms);
+		int64_t due_ms = route_check_daemon_grace(e, limit_ms);
 
 		confirmed = wait_confirmed_briefly(
 			e, r, count, next_check_time(MIN(due_ms, deadline_ms)));

@@ -66,12 +66,12 @@ void route_thaw(struct endpoint *e);
 /* A new member may at first insist on a daemon's acknowledgement. This lets
  * other programs acknowledge too, once the daemon's grace period or the time
  * limit_ms has passed. Returns when to call again, or INT64_MAX. */
-int64_t route_await_daemon(struct endpoint *e, int64_t limit_ms);
+int64_t route_check_daemon_grace(struct endpoint *e, int64_t limit_ms);
 /* Publishes messages through the member or the client, whichever is in use,
  * without waiting for room. This is the endpoint's burst_sink. */
 enum err route_publish(void *endpoint, const struct line *v, size_t n,
 		       size_t *sent);
 /* Appends the path of the daemon's socket, with `*` for an unknown port. */
-void endpoint_name_socket(struct endpoint *e, struct buf *out);
+void endpoint_format_socket_path(struct endpoint *e, struct buf *out);
 
 #endif

@@ -24,9 +24,10 @@ static size_t ask_daemon_for_ranges(struct attach *a, struct range *v, size_t n)
 	struct frame f;
 
 	n = n < QUESTION_RANGES ? n : QUESTION_RANGES;
-	framed_say(&a->conn, &(struct message){ .type = MSG_HAVE,
-						.have.ranges = { v, n } });
-	while (done < n && attach_next(a, &f, deadline_ms)) {
+	framed_send_message(
+		&a->conn,
+		&(struct message){ .type = MSG_HAVE, .have.ranges = { v, n } });
+	while (done < n && attach_read_frame(a, &f, deadline_ms)) {
 		const struct msg_receipt *m = &f.m.receipt;
 		struct range *r = &v[done];
 

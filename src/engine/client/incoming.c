@@ -77,7 +77,7 @@ static void on_control_frame(struct incoming *in, const struct message *m)
 	}
 }
 
-bool incoming_frame(struct incoming *in, struct frame *f)
+bool incoming_handle_frame(struct incoming *in, struct frame *f)
 {
 	struct message *m = &f->m;
 
@@ -94,22 +94,24 @@ bool incoming_frame(struct incoming *in, struct frame *f)
 	return true;
 }
 
-void incoming_pace(struct incoming *in, struct framed *conn)
+void incoming_pause_or_resume(struct incoming *in, struct framed *conn)
 {
 	if ((sub_level(in->sub) >= SUB_HIGH) == in->paused)
 		return;
 	in->paused = !in->paused;
-	framed_say(conn, &(struct message){ .type = in->paused ? MSG_PRUNE
-							       : MSG_GRAFT });
+	framed_send_message(
+		conn, &(struct message){ .type = in->paused ? MSG_PRUNE
+							    : MSG_GRAFT });
 }
 
-void incoming_ask(struct incoming *in, struct framed *conn)
+void incoming_request_missing(struct incoming *in, struct framed *conn)
 {
 	struct range holes[HOLES_MAX];
 	size_t n = sub_holes(in->sub, holes, HOLES_MAX);
 
 	if (n > 0)
-		framed_say(conn, &(struct message){
-					 .type = MSG_GET_DATA,
-					 .get_data.ranges = { holes, n } });
+		framed_send_message(
+			conn,
+			&(struct message){ .type = MSG_GET_DATA,
+					   .get_data.ranges = { holes, n } });
 }

@@ -19,14 +19,14 @@ struct incoming {
 	int64_t age_ms;
 };
 
-/* incoming_frame collects messages into a batch, and incoming_deliver passes
- * the batch to the subscription. Deliver before reading from the socket again.
- * Both return false when out of memory. */
-bool incoming_frame(struct incoming *in, struct frame *f);
+/* incoming_handle_frame collects messages into a batch, and incoming_deliver
+ * passes the batch to the subscription. Deliver before reading from the socket
+ * again. Both return false when out of memory. */
+bool incoming_handle_frame(struct incoming *in, struct frame *f);
 bool incoming_deliver(struct incoming *in);
 /* Pauses the daemon's stream (Prune) when the subscription's queue fills up,
  * and resumes it (Graft) when the queue has room again. */
-void incoming_pace(struct incoming *in, struct framed *conn);
-void incoming_ask(struct incoming *in, struct framed *conn);
+void incoming_pause_or_resume(struct incoming *in, struct framed *conn);
+void incoming_request_missing(struct incoming *in, struct framed *conn);
 
 #endif

@@ -8,7 +8,7 @@
 #define GRACE_MIN_MS 10
 #define GRACE_MAX_MS 10000
 
-enum role role_next(enum role now, const struct situation *s)
+enum role role_next(enum role now, const struct role_inputs *s)
 {
 	if (s->pinned)
 		return ROLE_MEMBER;

@@ -27,7 +27,7 @@ enum daemon_offer {
 	OFFER_FULL
 };
 
-struct situation {
+struct role_inputs {
 	bool pinned; /* the program's options rule out using a daemon */
 	bool can_join;
 	enum daemon_offer offer;
@@ -39,7 +39,7 @@ struct situation {
 	bool may_read;
 };
 
-enum role role_next(enum role now, const struct situation *s);
+enum role role_next(enum role now, const struct role_inputs *s);
 /* Returns the part of a timeout in which a member waits for a daemon's
  * acknowledgement. In the rest, another program's acknowledgement counts
  * too. */

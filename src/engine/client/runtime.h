@@ -9,8 +9,8 @@
  *     runtime_free
  *
  * One thread at a time calls these functions, and the callbacks run on it.
- * Errors are ERR_CONFIG, those of endpoint_choose, or a failure of the system,
- * with errno set for ERR_SYSTEM. *why gets the reason, in one line. */
+ * Errors are ERR_CONFIG, those of endpoint_choose_role, or a failure of the
+ * system, with errno set for ERR_SYSTEM. *why gets the reason, in one line. */
 #ifndef CLIENT_RUNTIME_H
 #define CLIENT_RUNTIME_H
 

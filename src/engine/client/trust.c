@@ -155,7 +155,7 @@ static bool has_key_and_control_dir(int fd, const struct ucred *peer,
 	       directory_is_exclusive(c->control.directory, peer->uid);
 }
 
-const char *trust_owner(const struct config *c, int fd)
+const char *trust_check_owner(const struct config *c, int fd)
 {
 	socklen_t size = sizeof(struct ucred);
 	struct ucred peer;
@@ -230,14 +230,14 @@ static const char *check_keys_in_status(const struct config *c,
 	return trust_lacks_key(c) ? NULL : "the daemon's key is unknown";
 }
 
-const char *trust_any_key(const struct config *c,
-			  const struct msg_peer_reply *m)
+const char *trust_check_has_key(const struct config *c,
+				const struct msg_peer_reply *m)
 {
 	return *c->security.key_file != '\0' && m->keys.n == 0 ? NO_KEY : NULL;
 }
 
-const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
-		       const char *name)
+const char *trust_check_keys(const struct config *c,
+			     const struct msg_peer_reply *m, const char *name)
 {
 	struct buf answer = { 0 };
 	const char *fault;

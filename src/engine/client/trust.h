@@ -10,16 +10,16 @@
  * Accepts root, this user, the key file's owner, and the owner of a control
  * directory in /run. Any other user needs both access to the key and a control
  * directory of its own. */
-const char *trust_owner(const struct config *c, int fd);
+const char *trust_check_owner(const struct config *c, int fd);
 /* Checks that the daemon has one of the network keys in key_file, or any key if
  * this user cannot read that file. A daemon before 0.3.0 is asked for its
  * status, which may block. */
-const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
-		       const char *name);
+const char *trust_check_keys(const struct config *c,
+			     const struct msg_peer_reply *m, const char *name);
 /* Checks only that the daemon has some network key if key_file is set. This is
  * for the read-only socket, where the daemon does not name its keys. */
-const char *trust_any_key(const struct config *c,
-			  const struct msg_peer_reply *m);
+const char *trust_check_has_key(const struct config *c,
+				const struct msg_peer_reply *m);
 /* Returns whether a deploy agent may just have replaced the key file, so that
  * the daemon is about to load it. */
 bool trust_key_is_changing(const struct config *c);

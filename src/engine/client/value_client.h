@@ -17,7 +17,7 @@ void value_client_free(struct value_client *c); /* does nothing for NULL */
 /* Lets read requests fall back to the daemon's read-only socket if this user
  * may not use the main one. Only [control] readable_keys are visible there, so
  * no write may depend on a list being complete. c may be NULL. */
-void value_client_allow_limited(struct value_client *c);
+void value_client_allow_read_only(struct value_client *c);
 /* Calls `waiting` once, when the client first has to wait because no daemon is
  * running. Accepts NULL for c. */
 void value_client_on_wait(struct value_client *c,
@@ -34,28 +34,30 @@ struct value_result value_client_call(struct value_client *c,
 				      struct buf *out);
 
 /* Returns the connection. If it is closed, the next call opens it again. */
-struct attach *value_client_link(struct value_client *c);
+struct attach *value_client_connection(struct value_client *c);
 /* Makes later calls track a file transfer: progress restarts their timeout, and
  * bytes[0] and bytes[1] get the bytes done and the total. NULL turns tracking
  * off. */
-void value_client_track(struct value_client *c, uint64_t *bytes);
+void value_client_track_progress(struct value_client *c, uint64_t *bytes);
 /* Waits for another answer to the last request. */
-struct value_result value_client_await(struct value_client *c, struct buf *out);
+struct value_result value_client_await_reply(struct value_client *c,
+					     struct buf *out);
 
 /* Sets *found to whether any value's key matches the pattern, and stops reading
  * at the first match. Returns false if the request failed. */
-bool value_client_probe(struct value_client *c, const char *pattern,
-			bool *found);
+bool value_client_any_key_matches(struct value_client *c, const char *pattern,
+				  bool *found);
 
 /* A callback that gets each changed record, and NULL after each batch of
  * changes. It returns whether to continue. */
-typedef bool value_taker(void *ctx, const struct record *r);
+typedef bool value_callback(void *ctx, const struct record *r);
 /* Calls `take` with the current values, sorted, and then with each change, also
  * across restarts of the daemon. Returns VALUE_OK if `take` or stop_fd ended
  * it. After a failure, another call continues where this one stopped. Warnings
  * go to `log`, or to stderr if that is NULL. */
 struct value_result value_client_follow(struct value_client *c,
-					const char *filter, value_taker *take,
-					void *ctx, struct log *log);
+					const char *filter,
+					value_callback *take, void *ctx,
+					struct log *log);
 
 #endif

@@ -68,10 +68,10 @@ enum err MUST_CHECK content_start(struct member *me,
 				  const struct content_owner *owner);
 /* Stops the file store's threads and frees it. The member must have stopped,
  * and no other thread may still use the store. */
-void content_end(struct member *me);
+void content_stop(struct member *me);
 /* Wakes the scheduler, for example after a file's record has changed. Takes no
  * lock. */
-void content_wake(struct content *c);
+void content_wake_scheduler(struct content *c);
 
 /* --- querying the state of files --- */
 
@@ -115,12 +115,12 @@ struct content_info content_state(struct content *c, struct plain_text key,
 bool content_make_room(struct content *c, uint64_t bytes, uint64_t disk_size);
 /* Sets *out to the content that `key` currently refers to. Returns false if
  * there is none, or if c is NULL. */
-bool content_current(struct content *c, struct plain_text key,
-		     struct file_ref *out);
+bool content_current_ref(struct content *c, struct plain_text key,
+			 struct file_ref *out);
 /* Sets *out to the previous complete version of the file `key`. Returns false
  * if this machine has none. */
-bool content_previous(struct content *c, struct plain_text key,
-		      struct file_ref *out);
+bool content_previous_ref(struct content *c, struct plain_text key,
+			  struct file_ref *out);
 /* Returns whether all content that the records up to `serial` have replaced or
  * deleted is off the disk, apart from old versions that are kept on purpose.
  * Deleted releases may wait for a successor, so they are checked only if
@@ -133,7 +133,7 @@ int content_check_room(struct content *c);
  * stands for files_quota, and EMSGSIZE for max_file. */
 const char *content_error_text(int error);
 /* Adds the file store's metrics for `peer status`. c may be NULL. */
-void content_tell(struct content *c, struct figures *f);
+void content_add_metrics(struct content *c, struct figures *f);
 
 /* --- reading stored content --- */
 
@@ -145,8 +145,8 @@ typedef bool content_progress(void *ctx, uint64_t done);
  * Returns -EAGAIN if the content is incomplete or damaged (which starts a
  * repair), -ECANCELED if the callback f cancels, or another negative errno. f
  * may be NULL. */
-int content_open(struct content *c, const struct file_ref *r,
-		 content_progress *f, void *ctx);
+int content_open_verified(struct content *c, const struct file_ref *r,
+			  content_progress *f, void *ctx);
 
 /* --- storing new content; an int result is 0 or an errno --- */
 
@@ -166,12 +166,12 @@ int content_put_end(struct content_put *p, struct plain_text key,
 void content_put_free(struct content_put *p);
 
 /* Protects the content that `records` refer to from removal, until
- * content_release. If this machine lacks a complete copy of a file, it protects
- * nothing, sets *missing to that file's key and returns false. c may be
- * NULL. */
-bool content_hold(struct content *c, struct bytes records,
-		  struct plain_text *missing);
-void content_release(struct content *c, struct bytes records);
+ * content_release_records. If this machine lacks a complete copy of a file, it
+ * protects nothing, sets *missing to that file's key and returns false. c may
+ * be NULL. */
+bool content_hold_records(struct content *c, struct bytes records,
+			  struct plain_text *missing);
+void content_release_records(struct content *c, struct bytes records);
 
 /* Waits until a neighbor has synced the content. Returns false if no neighbor
  * fetches it, if it is replaced, or after wait_ms without progress. f gets the

@@ -21,10 +21,10 @@ static int hash_all_pieces(int fd, uint64_t size, struct digest **list,
 	void *buffer = malloc(PIECE_BYTES);
 	int error;
 
-	*list = calloc(file_pieces(size) + 1, sizeof **list);
+	*list = calloc(file_piece_count(size) + 1, sizeof **list);
 	error = buffer != NULL && *list != NULL ? 0 : ENOMEM;
-	for (uint32_t i = 0; i < file_pieces(size) && error == 0; i++) {
-		(*list)[i] = folder_hash(fd, size, i, buffer);
+	for (uint32_t i = 0; i < file_piece_count(size) && error == 0; i++) {
+		(*list)[i] = storage_hash_piece(fd, size, i, buffer);
 		if (f != NULL && !f(ctx, (uint64_t)i * PIECE_BYTES))
 			error = ECANCELED;
 	}
@@ -40,10 +40,10 @@ static bool is_store_running(void *content, uint64_t done)
 
 /* --- verifying stored content --- */
 
-int content_open(struct content *c, const struct file_ref *r,
-		 content_progress *f, void *ctx)
+int content_open_verified(struct content *c, const struct file_ref *r,
+			  content_progress *f, void *ctx)
 {
-	int fd = open(folder_path(c, &r->id, WHOLE_SUFFIX).s,
+	int fd = open(storage_path(c, &r->id, WHOLE_SUFFIX).s,
 		      O_RDONLY | O_CLOEXEC);
 	struct digest *list = NULL;
 	int error =
@@ -51,8 +51,9 @@ int content_open(struct content *c, const struct file_ref *r,
 	struct stat st;
 	struct blob *b;
 
-	if (error == 0 && (!file_has_list(r, list) || fstat(fd, &st) != 0 ||
-			   (uint64_t)st.st_size != r->size))
+	if (error == 0 &&
+	    (!file_piece_list_matches(r, list) || fstat(fd, &st) != 0 ||
+	     (uint64_t)st.st_size != r->size))
 		error = EIO;
 	free(list);
 	if (error == 0)
@@ -62,9 +63,9 @@ int content_open(struct content *c, const struct file_ref *r,
 	b = catalog_find(c, r);
 	/* Called for its side effect: it starts a repair if the file is
 	 * missing. */
-	(void)catalog_describe(c, b);
+	(void)catalog_blob_status(c, b);
 	if (b != NULL && b->whole && error == EIO)
-		catalog_damaged(c, b);
+		catalog_mark_damaged(c, b);
 	mutex_unlock(&c->mu);
 	return error == EIO || error == ENOENT ? -EAGAIN : -error;
 }
@@ -74,7 +75,7 @@ static int verify_blob_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 	int fd;
 
 	mutex_unlock(&c->mu);
-	fd = content_open(c, &b->ref, is_store_running, c);
+	fd = content_open_verified(c, &b->ref, is_store_running, c);
 	mutex_lock(&c->mu);
 	if (fd < 0)
 		return -fd;
@@ -85,8 +86,8 @@ static int verify_blob_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 
 /* --- preparing a download --- */
 
-int part_use_list(struct content *c, const struct file_ref *r,
-		  struct download *d)
+int partial_apply_hash_list(struct content *c, const struct file_ref *r,
+			    struct download *d)
 {
 	if (!pieces_reset(&d->pieces, r->size))
 		return ENOMEM;
@@ -96,7 +97,7 @@ int part_use_list(struct content *c, const struct file_ref *r,
 			      digest_equal(d->found[i], d->list[i]));
 	free(d->found);
 	d->found = NULL;
-	return folder_save_list(c, r, d->list);
+	return storage_save_hash_list(c, r, d->list);
 }
 
 /* Sets the file's size, and preallocates its blocks where that is supported.
@@ -119,10 +120,10 @@ static int preallocate_file(int fd, uint64_t size)
 static int prepare_partial_file(struct content *c, const struct file_ref *r,
 				bool resumes, struct download *d)
 {
-	int fd = open(folder_path(c, &r->id, PARTIAL_SUFFIX).s,
+	int fd = open(storage_path(c, &r->id, PARTIAL_SUFFIX).s,
 		      O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	int error = fd < 0 ? errno : preallocate_file(fd, r->size);
-	size_t n = file_list_size(r->size);
+	size_t n = file_piece_list_bytes(r->size);
 
 	if (error == 0 && resumes)
 		error = hash_all_pieces(fd, r->size, &d->found,
@@ -135,8 +136,9 @@ static int prepare_partial_file(struct content *c, const struct file_ref *r,
 		return ENOMEM;
 	if (d->found != NULL)
 		memcpy(d->list, d->found, n);
-	if (file_has_list(r, d->list) || folder_load_list(c, r, d->list) == 0)
-		return part_use_list(c, r, d);
+	if (file_piece_list_matches(r, d->list) ||
+	    storage_load_hash_list(c, r, d->list) == 0)
+		return partial_apply_hash_list(c, r, d);
 	return pieces_reset(&d->pieces, n) ? 0 : ENOMEM;
 }
 
@@ -147,12 +149,12 @@ static int reserve_download_space(struct content *c, const struct blob *b,
 	 * directory did not exist. */
 	if (c->used == 0)
 		c->room.review_ms = 0;
-	room_review(c);
+	room_recheck_folders(c);
 	if (blob_is_denied_room(b))
 		return EAGAIN;
-	if (b->release && surplus_makes_way(c, bytes))
+	if (b->release && surplus_evict_for_release(c, bytes))
 		return EAGAIN;
-	return catalog_reserve(c, bytes, may_evict_for_blob(b));
+	return catalog_reserve_space(c, bytes, may_evict_for_blob(b));
 }
 
 static int prepare_download_locked(struct content *c, struct blob *b)
@@ -161,7 +163,7 @@ static int prepare_download_locked(struct content *c, struct blob *b)
 	uint64_t more = b->ref.size > b->charged ? b->ref.size - b->charged : 0;
 	struct download *d = calloc(1, sizeof *d);
 	bool resumes = b->charged > 0;
-	int error = d != NULL ? folder_make(c) : ENOMEM;
+	int error = d != NULL ? storage_make_directory(c) : ENOMEM;
 
 	if (error == 0)
 		error = reserve_download_space(c, b, more);
@@ -195,18 +197,18 @@ static int prepare_download_locked(struct content *c, struct blob *b)
 static int complete_download_locked(struct content *c, struct blob *b)
 	NEEDS(c->mu)
 {
-	struct content_path part = folder_path(c, &b->ref.id, PARTIAL_SUFFIX);
+	struct content_path part = storage_path(c, &b->ref.id, PARTIAL_SUFFIX);
 	int error;
 
 	mutex_unlock(&c->mu);
-	error = folder_sync(part.s);
+	error = storage_fsync_path(part.s);
 	mutex_lock(&c->mu);
 	b->delete_partial |= error != 0 && error != EMFILE && error != ENFILE;
 	if (error != 0 || b->needs_cleanup)
 		return error;
-	error = rename(part.s, folder_path(c, &b->ref.id, WHOLE_SUFFIX).s) != 0
+	error = rename(part.s, storage_path(c, &b->ref.id, WHOLE_SUFFIX).s) != 0
 			? errno
-			: folder_sync(c->folder);
+			: storage_fsync_path(c->folder);
 	b->whole = b->needs_cleanup = error == 0;
 	b->delete_partial = error != 0;
 	if (error == 0)
@@ -230,9 +232,9 @@ static void do_disk_job_locked(struct content *c, struct blob *b, bool stopped)
 	else if (error == EAGAIN || error == ECANCELED)
 		b->retry_ms = clock_ms() + AGAIN_MS;
 	else
-		catalog_failed(c, b, error);
+		catalog_fail_download(c, b, error);
 	b->jobs--;
-	catalog_announce(c);
+	catalog_notify_change(c);
 }
 
 static void run_disk_job(struct job *job, struct waker *w, bool stopped)
@@ -246,13 +248,13 @@ static void run_disk_job(struct job *job, struct waker *w, bool stopped)
 	mutex_unlock(&c->mu);
 }
 
-void part_work_now_locked(struct content *c, struct blob *b)
+void partial_run_job_locked(struct content *c, struct blob *b)
 {
 	b->jobs++;
 	do_disk_job_locked(c, b, false);
 }
 
-void part_work_locked(struct content *c, struct blob *b)
+void partial_start_job_locked(struct content *c, struct blob *b)
 {
 	b->work = (struct job){ .run = run_disk_job };
 	b->content = c;

@@ -15,8 +15,8 @@
 #define RESERVE_SHARE 10 /* a tenth of the disk stays free */
 #define RESERVE_MAX (UINT64_C(1) << 30)
 
-struct content_path folder_path(const struct content *c,
-				const struct digest *id, const char *suffix)
+struct content_path storage_path(const struct content *c,
+				 const struct digest *id, const char *suffix)
 {
 	struct content_path path;
 	char hex[DIGEST_HEX + 1];
@@ -27,7 +27,7 @@ struct content_path folder_path(const struct content *c,
 	return path;
 }
 
-int folder_sync(const char *path)
+int storage_fsync_path(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	int error = fd < 0 || fsync(fd) != 0 ? errno : 0;
@@ -36,27 +36,27 @@ int folder_sync(const char *path)
 	return error;
 }
 
-int folder_open(const struct content *c, const struct blob *b)
+int storage_open_blob(const struct content *c, const struct blob *b)
 {
-	return open(folder_path(c, &b->ref.id,
-				b->whole ? WHOLE_SUFFIX : PARTIAL_SUFFIX)
+	return open(storage_path(c, &b->ref.id,
+				 b->whole ? WHOLE_SUFFIX : PARTIAL_SUFFIX)
 			    .s,
 		    O_RDONLY | O_CLOEXEC);
 }
 
-int folder_make(const struct content *c)
+int storage_make_directory(const struct content *c)
 {
 	if (mkdir(c->folder, 0700) == 0)
-		return folder_sync(c->me->config->peer.state_dir);
+		return storage_fsync_path(c->me->config->peer.state_dir);
 	return errno == EEXIST ? 0 : errno;
 }
 
-void folder_remove(const struct content *c, const struct digest *id)
+void storage_delete_content(const struct content *c, const struct digest *id)
 {
-	(void)unlink(folder_path(c, id, LIST_SUFFIX).s);
-	(void)unlink(folder_path(c, id, PARTIAL_SUFFIX).s);
-	(void)unlink(folder_path(c, id, WHOLE_SUFFIX).s);
-	(void)unlink(folder_path(c, id, LABEL_SUFFIX).s);
+	(void)unlink(storage_path(c, id, LIST_SUFFIX).s);
+	(void)unlink(storage_path(c, id, PARTIAL_SUFFIX).s);
+	(void)unlink(storage_path(c, id, WHOLE_SUFFIX).s);
+	(void)unlink(storage_path(c, id, LABEL_SUFFIX).s);
 }
 
 static int64_t free_bytes_above_reserve(const struct content *c,
@@ -72,17 +72,17 @@ static int64_t free_bytes_above_reserve(const struct content *c,
 	return (int64_t)(fs.f_bavail * fs.f_frsize - MIN(share, reserve_max));
 }
 
-int64_t folder_room(const struct content *c)
+int64_t storage_usable_bytes(const struct content *c)
 {
 	return free_bytes_above_reserve(c, RESERVE_MAX);
 }
 
-int64_t folder_room_with_reserve(const struct content *c)
+int64_t storage_free_bytes(const struct content *c)
 {
 	return free_bytes_above_reserve(c, 0);
 }
 
-uint64_t folder_disk_size(const struct content *c)
+uint64_t storage_disk_size(const struct content *c)
 {
 	struct statvfs fs;
 
@@ -91,7 +91,7 @@ uint64_t folder_disk_size(const struct content *c)
 	return (uint64_t)fs.f_blocks * fs.f_frsize;
 }
 
-int folder_read(int fd, void *bytes, size_t n, uint64_t offset)
+int storage_read_at(int fd, void *bytes, size_t n, uint64_t offset)
 {
 	for (size_t done = 0; done < n;) {
 		ssize_t got = pread(fd, (char *)bytes + done, n - done,
@@ -104,7 +104,7 @@ int folder_read(int fd, void *bytes, size_t n, uint64_t offset)
 	return 0;
 }
 
-int folder_write(int fd, const void *bytes, size_t n, uint64_t offset)
+int storage_write_at(int fd, const void *bytes, size_t n, uint64_t offset)
 {
 	for (size_t done = 0; done < n;) {
 		ssize_t put = pwrite(fd, (const char *)bytes + done, n - done,
@@ -117,11 +117,12 @@ int folder_write(int fd, const void *bytes, size_t n, uint64_t offset)
 	return 0;
 }
 
-struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer)
+struct digest storage_hash_piece(int fd, uint64_t size, uint32_t piece,
+				 void *buffer)
 {
 	uint32_t n = file_piece_size(size, piece);
 
-	if (folder_read(fd, buffer, n, (uint64_t)piece * PIECE_BYTES) != 0)
+	if (storage_read_at(fd, buffer, n, (uint64_t)piece * PIECE_BYTES) != 0)
 		return (struct digest){ 0 };
 	return digest_of(buffer, n);
 }
@@ -138,41 +139,46 @@ static size_t checksum_cache_index(struct digest d)
 	return (d.b[0] * 256U + d.b[1]) % CHECKSUMS;
 }
 
-void folder_note_piece(struct content *c, struct digest d, struct bytes piece)
+void storage_cache_checksum(struct content *c, struct digest d,
+			    struct bytes piece)
 {
 	c->checksums[checksum_cache_index(d)] = piece_checksum(c, d, piece);
 }
 
-bool folder_check_piece(struct content *c, struct digest d, struct bytes piece)
+bool storage_verify_piece(struct content *c, struct digest d,
+			  struct bytes piece)
 {
 	return c->checksums[checksum_cache_index(d)] ==
 		       piece_checksum(c, d, piece) ||
 	       digest_equal(digest_of(piece.at, piece.n), d);
 }
 
-int folder_load_list(const struct content *c, const struct file_ref *r,
-		     struct digest *list)
+int storage_load_hash_list(const struct content *c, const struct file_ref *r,
+			   struct digest *list)
 {
-	int fd = open(folder_path(c, &r->id, LIST_SUFFIX).s,
+	int fd = open(storage_path(c, &r->id, LIST_SUFFIX).s,
 		      O_RDONLY | O_CLOEXEC);
-	size_t n = file_list_size(r->size);
-	int error = fd < 0 ? errno : folder_read(fd, list, n, 0);
+	size_t n = file_piece_list_bytes(r->size);
+	int error = fd < 0 ? errno : storage_read_at(fd, list, n, 0);
 
 	files_close(fd);
-	return error == ENOENT || (error == 0 && !file_has_list(r, list))
+	return error == ENOENT ||
+			       (error == 0 && !file_piece_list_matches(r, list))
 		       ? EIO
 		       : error;
 }
 
 /* The hash list is written without fsync, because it can be rebuilt or fetched
  * again after a crash. */
-int folder_save_list(const struct content *c, const struct file_ref *r,
-		     const struct digest *list)
+int storage_save_hash_list(const struct content *c, const struct file_ref *r,
+			   const struct digest *list)
 {
-	int fd = open(folder_path(c, &r->id, LIST_SUFFIX).s,
+	int fd = open(storage_path(c, &r->id, LIST_SUFFIX).s,
 		      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	int error = fd < 0 ? errno
-			   : folder_write(fd, list, file_list_size(r->size), 0);
+	int error =
+		fd < 0 ? errno
+		       : storage_write_at(fd, list,
+					  file_piece_list_bytes(r->size), 0);
 
 	files_close(fd);
 	return error;

@@ -34,7 +34,7 @@ struct host {
 
 /* Returns whether local readers must not see locally published messages,
  * because this member requires signatures but does not sign. */
-static inline bool hides_own(const struct host *h)
+static inline bool hides_own_messages(const struct host *h)
 {
 	const struct config *c = h->me->config;
 
@@ -102,18 +102,19 @@ struct guest {
 
 /* Handles the client's buffered frames. Returns whether any were messages to
  * publish. */
-bool guest_hear(struct host *h, struct guest *g);
+bool guest_handle_frames(struct host *h, struct guest *g);
 /* Sends the client any receipts that are due, and its next received
  * messages. */
-void guest_feed(struct host *h, struct guest *g);
+void guest_send_pending(struct host *h, struct guest *g);
 /* Tells the client now which messages were deliberately not sent to it, if
  * any. */
 void guest_report_skipped(struct guest *g);
 /* Sends a Receipt for the range r, which may be NULL. */
-void guest_receipt(struct guest *g, struct msg_receipt m,
-		   const struct range *r);
+void guest_send_receipt(struct guest *g, struct msg_receipt m,
+			const struct range *r);
 /* Lowers *slowest to the client's read position, if publishers should wait for
  * this client. */
-void guest_mark(const struct guest *g, struct read_mark *slowest);
+void guest_update_slowest_reader(const struct guest *g,
+				 struct read_mark *slowest);
 
 #endif

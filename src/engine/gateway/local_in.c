@@ -84,8 +84,8 @@ static void on_follow(struct host *h, struct guest *g,
 	char ids[KEYS_IDS_MAX];
 
 	keys_ids(h->me->to_peers.keys, ids);
-	g->accepted = !h->is_daemon ||
-		      (follow_is_for(m, c) && settings_satisfy_client(c, m));
+	g->accepted = !h->is_daemon || (follow_matches_network(m, c) &&
+					settings_satisfy_client(c, m));
 	reply.peer_reply = (struct msg_peer_reply){
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
 		.id = h->now.self,
@@ -127,9 +127,9 @@ static void on_follow(struct host *h, struct guest *g,
 	g->data_max = m->data_max;
 	g->copies = m->copies;
 	g->conn.opening.passes = !c->security.sign;
-	framed_say(&g->conn, &reply);
+	framed_send_message(&g->conn, &reply);
 	/* Start the client's stream now, before another client publishes. */
-	guest_feed(h, g);
+	guest_send_pending(h, g);
 }
 
 /* --- questions about messages, which the client repeats until answered --- */
@@ -182,9 +182,10 @@ static void report_lost_ranges(struct host *h, struct guest *g,
 				lost[n++] = r;
 		}
 	if (n > 0 && g->conn.out.len == 0)
-		framed_say(&g->conn, &(struct message){
-					     .type = MSG_NOT_FOUND,
-					     .not_found.ranges = { lost, n } });
+		framed_send_message(
+			&g->conn,
+			&(struct message){ .type = MSG_NOT_FOUND,
+					   .not_found.ranges = { lost, n } });
 }
 
 /* Sends a Receipt for the leading messages of *r that share one outcome, and
@@ -212,7 +213,7 @@ static bool send_receipt_if_known(struct host *h, struct guest *g,
 		m.queued = exact && h->now.unacked > 0 && !h->now.single &&
 			   (!h->now.kept || h->now.outage);
 	m.unsaved = m.state == RECEIPT_TAKEN && h->journal.failing;
-	guest_receipt(g, m, r);
+	guest_send_receipt(g, m, r);
 	return true;
 }
 
@@ -230,7 +231,7 @@ static void restore_from_client_copy(struct host *h, struct guest *g,
 	if (e != ERR_OK)
 		return;
 	g->copied_to = hub_outlook(h->me->hub).end;
-	journal_hurry_stream(h->me->journal, g->copied_to);
+	journal_request_stream_sync(h->me->journal, g->copied_to);
 }
 
 /* Returns whether the messages restored from the client's copies are synced to
@@ -284,7 +285,7 @@ static void handle_control_frame(struct host *h, struct guest *g,
 	else if (m->type == MSG_PRUNE || m->type == MSG_GRAFT)
 		g->paused = m->type == MSG_PRUNE;
 	else if (m->type == MSG_LIVELINESS)
-		framed_say(
+		framed_send_message(
 			&g->conn,
 			&(struct message){ .type = MSG_LIVELINESS_REPLY,
 					   .liveliness_reply = {
@@ -318,10 +319,10 @@ static bool send_assigned_seqs(void *ctx, const struct range *numbers,
 
 	if (numbers != NULL)
 		in->numbers = *numbers;
-	guest_receipt(in->guest,
-		      (struct msg_receipt){ .state = RECEIPT_NUMBERED,
-					    .journal = journal },
-		      numbers);
+	guest_send_receipt(in->guest,
+			   (struct msg_receipt){ .state = RECEIPT_NUMBERED,
+						 .journal = journal },
+			   numbers);
 	return unsent->len == 0 && !unsent->failed;
 }
 
@@ -344,14 +345,15 @@ static bool may_send_before_commit(const struct host *h, const struct guest *g)
 static void publish_client_messages(struct host *h, struct guest *g,
 				    struct publish_batch *in)
 {
-	struct proxy proxy = { send_assigned_seqs, in,
-			       .is_news = h->is_daemon && !hides_own(h),
-			       .defers = in->deferred &&
-					 may_send_before_commit(h, g) };
+	struct proxy proxy = {
+		send_assigned_seqs, in,
+		.is_news = h->is_daemon && !hides_own_messages(h),
+		.defers = in->deferred && may_send_before_commit(h, g)
+	};
 	struct range said;
 	enum err e = publisher_send_for(h->me, &proxy, in->lines, in->n, &said);
 
-	if (h->is_daemon && hides_own(h))
+	if (h->is_daemon && hides_own_messages(h))
 		reject_note(&h->me->rejects, REJECT_UNSIGNED, NULL,
 			    "a local client: this daemon does not sign");
 	if (said.last >= said.first) {
@@ -367,9 +369,9 @@ static void publish_client_messages(struct host *h, struct guest *g,
 	}
 	/* After an error the client connects again and repeats the rest. */
 	if (e != ERR_OK && in->numbers.first <= in->numbers.last)
-		guest_receipt(g,
-			      (struct msg_receipt){ .state = RECEIPT_DROPPED },
-			      &in->numbers);
+		guest_send_receipt(
+			g, (struct msg_receipt){ .state = RECEIPT_DROPPED },
+			&in->numbers);
 	g->ended |= e != ERR_OK;
 	h->acks.given_bytes += publisher_weight(in->lines, in->n);
 	for (size_t i = 0; i < in->n; i++)
@@ -398,7 +400,7 @@ static bool handle_client_frame(struct host *h, struct guest *g,
 		return true;
 	}
 	if (!h->may_publish || in->n == in->max ||
-	    (in->n == 0 && !framed_is_clear(&g->conn)))
+	    (in->n == 0 && !framed_is_writable(&g->conn)))
 		return false;
 	in->lines[in->n] = publisher_line(&m->message);
 	/* Keep the client's timestamp, so that a resent copy is identical. */
@@ -410,7 +412,7 @@ static bool handle_client_frame(struct host *h, struct guest *g,
 	return true;
 }
 
-bool guest_hear(struct host *h, struct guest *g)
+bool guest_handle_frames(struct host *h, struct guest *g)
 {
 	uint64_t share = h->me->config->gossip.store_messages / 4 + 1;
 	/* Not zero-initialized, because its arrays are large. */
@@ -431,7 +433,7 @@ bool guest_hear(struct host *h, struct guest *g)
 		free(f.m.memory);
 	}
 	if (g->waits)
-		framed_put_back(&g->conn, &f);
+		framed_unread_frame(&g->conn, &f);
 	if (in.n > 0)
 		publish_client_messages(h, g, &in);
 	if (e != ERR_OK && e != ERR_NOT_FOUND)

@@ -17,7 +17,8 @@
 enum rpc_status rpc_run(struct rpc_call *c);
 
 /* Sends a client's request to the members, under the daemon's identity. Returns
- * the result of wait_serve, or ERR_KEY if the client may not send queries. */
+ * the result of wait_serve_request, or ERR_KEY if the client may not send
+ * queries. */
 enum err rpc_ask_members(const struct rpc_client *c, const struct request *q,
 			 struct buf *lines, struct buf *summary);
 /* Appends the records of the known machines. Returns false, with a reason, if

@@ -58,7 +58,7 @@ static bool make_room_for_call(struct rpc_call **list, const char *name,
 	return taken < most;
 }
 
-bool rpc_take_place(struct rpc_call *c)
+bool rpc_take_slot(struct rpc_call *c)
 {
 	const struct rpc_request *q = c->request;
 	bool asks = q->verb >= RPC_CONFIRM, placed = false;
@@ -82,7 +82,7 @@ bool rpc_take_place(struct rpc_call *c)
 	return placed;
 }
 
-void rpc_free_place(struct rpc_call *c)
+void rpc_free_slot(struct rpc_call *c)
 {
 	mutex_lock(&mu);
 	if (!c->client.displaced)

@@ -45,8 +45,8 @@ enum rpc_status rpc_fail(struct rpc_call *c, enum rpc_status status,
 /* Takes a slot among the running calls. If all are in use, cancels the oldest
  * call whose client has left. Failing that, sets c->reason and returns
  * false. */
-bool rpc_take_place(struct rpc_call *c);
-void rpc_free_place(struct rpc_call *c);
+bool rpc_take_slot(struct rpc_call *c);
+void rpc_free_slot(struct rpc_call *c);
 /* Returns whether the daemon is stopping, or the client has left. */
 bool rpc_is_cancelled(const struct rpc_client *c);
 /* Sleeps briefly. Returns false if the call is cancelled, or its time is up. */

@@ -16,8 +16,8 @@ enum rpc_status rpc_await_room(struct rpc_call *c)
 	do {
 		struct outlook node = hub_outlook(me->hub);
 
-		obstacle = acks_obstacle(&(struct acks){ 0 }, me, &node,
-					 me->started_ms);
+		obstacle = acks_blocked_reason(&(struct acks){ 0 }, me, &node,
+					       me->started_ms);
 	} while (obstacle != NULL && rpc_pause(c));
 	return obstacle == NULL ? RPC_OK
 				: rpc_fail(c, RPC_UNAVAILABLE,
@@ -47,7 +47,7 @@ void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 {
 	struct hub *hub = c->client.me->hub;
 	int left_ms = clock_left(c->request->deadline_ms);
-	int64_t until_ms = clock_ms() + acks_patience_ms(left_ms);
+	int64_t until_ms = clock_ms() + acks_neighbor_timeout_ms(left_ms);
 
 	for (;;) {
 		struct outlook node = hub_outlook(hub);
@@ -63,8 +63,9 @@ void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent)
 	}
 }
 
-enum rpc_status rpc_describe(struct rpc_call *c, const struct range *sent,
-			     const struct hash *id)
+enum rpc_status rpc_write_publish_result(struct rpc_call *c,
+					 const struct range *sent,
+					 const struct hash *id)
 {
 	struct member *me = c->client.me;
 	struct outlook node = hub_outlook(me->hub);
@@ -122,6 +123,7 @@ enum rpc_status rpc_publish(struct rpc_call *c)
 		return rpc_fail(c, RPC_UNAVAILABLE, "not published: %s",
 				err_text(e));
 	rpc_await_neighbor(c, &sent);
-	return await_acknowledgement(c, sent.last) ? rpc_describe(c, &sent, &id)
-						   : rpc_fail_unconfirmed(c);
+	return await_acknowledgement(c, sent.last)
+		       ? rpc_write_publish_result(c, &sent, &id)
+		       : rpc_fail_unconfirmed(c);
 }

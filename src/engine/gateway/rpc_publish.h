@@ -13,12 +13,14 @@ enum rpc_status rpc_await_room(struct rpc_call *c);
  * `ctx`. */
 enum err rpc_send(const struct rpc_call *c, struct proxy proxy,
 		  struct range *sent, struct hash *id);
-/* Waits for a neighbor to acknowledge `sent`, for at most acks_patience_ms. */
+/* Waits for a neighbor to acknowledge `sent`, for at most
+ * acks_neighbor_timeout_ms. */
 void rpc_await_neighbor(const struct rpc_call *c, const struct range *sent);
 /* Writes the JSON result of a publish call. `id` is NULL if the call is a
  * repeat, and an earlier call has published the message. */
-enum rpc_status rpc_describe(struct rpc_call *c, const struct range *sent,
-			     const struct hash *id);
+enum rpc_status rpc_write_publish_result(struct rpc_call *c,
+					 const struct range *sent,
+					 const struct hash *id);
 enum rpc_status rpc_fail_unconfirmed(struct rpc_call *c);
 
 /* Runs a whole publish call that has no sender name and number: waits for room,

@@ -106,8 +106,10 @@ bool sender_log_parse(const char *text, size_t n, struct sender_log *out)
 	return true;
 }
 
-enum sender_verdict sender_log_judge(enum fate fate, const struct outlook *node,
-				     bool journal_works, bool just_started)
+enum sender_verdict sender_log_resolve_pending(enum fate fate,
+					       const struct outlook *node,
+					       bool journal_works,
+					       bool just_started)
 {
 	bool heard = fate == FATE_WANTED ? node->current : node->told;
 

@@ -34,7 +34,9 @@ enum sender_verdict { SENDER_PUBLISHED, SENDER_NOT_PUBLISHED, SENDER_WAIT };
  * knows. After a power loss, only a neighbor may know, so the verdict waits for
  * a neighbor that is connected or may be soon. A message that is still being
  * fetched does not count, since it may never arrive. */
-enum sender_verdict sender_log_judge(enum fate fate, const struct outlook *node,
-				     bool journal_works, bool just_started);
+enum sender_verdict sender_log_resolve_pending(enum fate fate,
+					       const struct outlook *node,
+					       bool journal_works,
+					       bool just_started);
 
 #endif

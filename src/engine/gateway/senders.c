@@ -109,7 +109,7 @@ static bool sync_and_mark_done(struct sender *s)
 	const struct range *m = &s->log.pending.message;
 
 	if (state_sync(s->state, s->file) != ERR_OK ||
-	    !journal_sync_here(
+	    !journal_sync_in_caller(
 		    s->me, identity_equal(&m->run, &node.self) ? m->last : 0) ||
 	    write_entry(s, &s->log.pending, false, false) != 0)
 		return false;
@@ -124,7 +124,7 @@ static enum fate look_up_pending_message(const struct sender *s)
 	struct range m = s->log.pending.message;
 	enum fate fate = hub_fate(s->me->hub, &m);
 
-	if (hub_had(s->me->hub, &m.run, m.last))
+	if (hub_had_message(s->me->hub, &m.run, m.last))
 		return FATE_HELD;
 	return fate == FATE_WANTED ? fate : FATE_UNKNOWN;
 }
@@ -133,10 +133,10 @@ static enum sender_verdict was_pending_published(const struct sender *s)
 {
 	struct outlook node = hub_outlook(s->me->hub);
 
-	return sender_log_judge(look_up_pending_message(s), &node,
-				journal_state(s->me->journal).id != 0,
-				clock_ms() - s->me->started_ms <
-					hub_alone_ms());
+	return sender_log_resolve_pending(look_up_pending_message(s), &node,
+					  journal_state(s->me->journal).id != 0,
+					  clock_ms() - s->me->started_ms <
+						  hub_alone_ms());
 }
 
 static void recover_pending_message(struct sender *s)
@@ -291,11 +291,11 @@ static enum rpc_status publish_next(struct rpc_call *c, struct sender *s)
 	s->log.pending = s->next;
 	while (journal_state(s->me->journal).committed < sent.last &&
 	       rpc_pause(c))
-		journal_hurry(s->me->journal, sent.last, 0);
+		journal_request_flush(s->me->journal, sent.last, 0);
 	if (!sync_and_mark_done(s))
 		return rpc_fail_unconfirmed(c);
 	rpc_await_neighbor(c, &sent);
-	return rpc_describe(c, &sent, &id);
+	return rpc_write_publish_result(c, &sent, &id);
 }
 
 static struct hash digest_of_message(const struct rpc_request *q)
@@ -325,7 +325,7 @@ static enum rpc_status publish_unless_repeated(struct rpc_call *c,
 				" for another message; the next must be higher",
 				c->request->sender, last->number);
 	rpc_await_neighbor(c, &last->message);
-	return rpc_describe(c, &last->message, NULL);
+	return rpc_write_publish_result(c, &last->message, NULL);
 }
 
 static enum rpc_status delete_sender_log(struct rpc_call *c, struct sender *s)

@@ -19,8 +19,8 @@ struct value_clients {
 /* Returns whether a client asks for the network of this configuration. One seed
  * in common is enough, so that the list of seeds can be changed host by
  * host. */
-static inline bool follow_is_for(const struct msg_follow *m,
-				 const struct config *c)
+static inline bool follow_matches_network(const struct msg_follow *m,
+					  const struct config *c)
 {
 	return !network_differs(m->network, c->peer.network) &&
 	       config_seeds_meet(c, m->seeds.at, m->seeds.n);

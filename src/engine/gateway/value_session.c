@@ -67,7 +67,7 @@ void session_reply(struct session *s, const struct value_result *r,
 		(void)shutdown(s->conn.fd, SHUT_RD);
 	s->ended |= records->failed;
 	if (!s->ended)
-		framed_say(&s->conn, &m);
+		framed_send_message(&s->conn, &m);
 	buf_reset(records);
 	session_flush(s);
 }

@@ -68,19 +68,19 @@ static void mark_member_listed(void *ctx, const struct member_record *record)
  * incomplete and the hooks' queue may be full. */
 static void reconcile_members(struct member_hooks *m)
 {
-	bool complete = watch_knows_all(m->watch);
+	bool complete = watch_is_list_complete(m->watch);
 
 	update_own_address(m);
 	mutex_lock(&m->mu);
 	member_view_unmark(&m->view);
 	mutex_unlock(&m->mu);
-	(void)watch_each(m->watch, mark_member_listed, m);
+	(void)watch_for_each_member(m->watch, mark_member_listed, m);
 	mutex_lock(&m->mu);
 	if (complete)
 		member_view_sweep(&m->view);
 	m->compared = true;
 	mutex_unlock(&m->mu);
-	(void)watch_each(m->watch, apply_member_change, m);
+	(void)watch_for_each_member(m->watch, apply_member_change, m);
 }
 
 static int reconcile_when_due(struct member_hooks *m)

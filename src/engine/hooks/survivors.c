@@ -76,7 +76,7 @@ static void on_inventory(void *ctx, const struct identity *neighbor,
 	mutex_unlock(&s->mu);
 }
 
-bool survivors_allow(struct survivors *s, const struct range *message)
+bool survivors_allow_message(struct survivors *s, const struct range *message)
 {
 	struct span announced;
 
@@ -92,7 +92,7 @@ bool survivors_allow(struct survivors *s, const struct range *message)
 /* In a large network the new neighbors are rarely the former ones. Dialing
  * waits until a handled message is announced, so that a machine that was moved
  * to another network does not dial the old one. */
-bool survivors_seek(struct survivors *s, int64_t now_ms, bool dialing)
+bool survivors_dial_former(struct survivors *s, int64_t now_ms, bool dialing)
 {
 	bool needed;
 

@@ -21,10 +21,10 @@ enum err MUST_CHECK survivors_open(struct survivors **out, struct hub *hub,
 				   const struct checkpoint *like,
 				   const struct buf *handled, bool from_now);
 /* Returns whether the hook is to run for this single message. */
-bool survivors_allow(struct survivors *s, const struct range *message);
+bool survivors_allow_message(struct survivors *s, const struct range *message);
 /* Dials former neighbors once, if only new peers announce handled messages.
  * Returns whether to wait for them. `dialing` says that a dial is pending. */
-bool survivors_seek(struct survivors *s, int64_t now_ms, bool dialing);
+bool survivors_dial_former(struct survivors *s, int64_t now_ms, bool dialing);
 /* Saves the current neighbors. The first save also excludes from future replays
  * the messages that no survivor has announced, so call it only after the
  * backlog has arrived. */

@@ -131,8 +131,8 @@ void blocks_mark(struct blocks *b, struct block_ref ref, enum block_state state)
 					state);
 }
 
-void blocks_advance(struct blocks *b, enum block_state from,
-		    enum block_state to)
+void blocks_change_state(struct blocks *b, enum block_state from,
+			 enum block_state to)
 {
 	for (size_t i = 0; b->counts[from] > 0; i++)
 		if (b->states.data[i] == (char)from)
@@ -149,7 +149,7 @@ uint64_t blocks_bytes(const struct blocks *b, enum block_state state)
 	return (uint64_t)b->counts[state] * BLOCK_BYTES;
 }
 
-uint64_t blocks_room(const struct blocks *b, uint64_t max_size)
+uint64_t blocks_available_bytes(const struct blocks *b, uint64_t max_size)
 {
 	uint64_t size = blocks_size(b);
 

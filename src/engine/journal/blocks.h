@@ -41,7 +41,7 @@ void blocks_close(struct blocks *b);
 uint64_t blocks_size(const struct blocks *b);
 uint64_t blocks_bytes(const struct blocks *b, enum block_state state);
 /* Returns how many more bytes fit if the file may grow to max_size bytes. */
-uint64_t blocks_room(const struct blocks *b, uint64_t max_size);
+uint64_t blocks_available_bytes(const struct blocks *b, uint64_t max_size);
 
 /* Writes n bytes to free blocks, and appends a reference to them to *ref. Fails
  * with ERR_SYSTEM or ERR_NOMEM. */
@@ -58,8 +58,8 @@ enum err MUST_CHECK blocks_read(const struct blocks *b, struct block_ref ref,
 void blocks_mark(struct blocks *b, struct block_ref ref,
 		 enum block_state state);
 /* Gives every block in state `from` the state `to`. */
-void blocks_advance(struct blocks *b, enum block_state from,
-		    enum block_state to);
+void blocks_change_state(struct blocks *b, enum block_state from,
+			 enum block_state to);
 /* Cuts the free blocks off the end of the file. */
 enum err MUST_CHECK blocks_trim(struct blocks *b);
 

@@ -73,7 +73,8 @@ static uint64_t read_seq(sqlite3_stmt *row, int column, bool *bad)
 
 static enum err load_run_row(struct loader *l, sqlite3_stmt *row)
 {
-	const char *origin = db_text(row, 0), *timeline = db_text(row, 9);
+	const char *origin = db_column_text(row, 0),
+		   *timeline = db_column_text(row, 9);
 	struct saved_run r = { .own = sql.column_int64(row, 2) != 0,
 			       .dated = sql.column_int64(row, 4) != 0 };
 	bool bad = !addr_parse(origin, strlen(origin), &r.id.addr), complete;
@@ -82,13 +83,13 @@ static enum err load_run_row(struct loader *l, sqlite3_stmt *row)
 	bad |= r.id.incarnation == 0;
 	r.acked = read_seq(row, 3, &bad);
 	r.undated = read_seq(row, 5, &bad);
-	r.active_ms = stored_to_clock_ms(l, db_number(row, 6, &bad));
+	r.active_ms = stored_to_clock_ms(l, db_column_number(row, 6, &bad));
 	for (struct stamp m; r.stamp_count < STAMPS_MAX &&
 			     parse_number_pair(&timeline, &m, &bad);)
 		r.stamps[r.stamp_count++] =
 			(struct stamp){ m.seq, stored_to_clock_ms(l, m.ms) };
-	complete = read_ranges(db_text(row, 7), &r.evicted, &bad) &&
-		   read_ranges(db_text(row, 8), &r.absent, &bad);
+	complete = read_ranges(db_column_text(row, 7), &r.evicted, &bad) &&
+		   read_ranges(db_column_text(row, 8), &r.absent, &bad);
 	if (complete && !bad)
 		l->read(l->ctx, &(struct ev_restore){ .run = &r });
 	saved_run_free(&r);
@@ -174,7 +175,7 @@ static enum err read_frames(struct loader *l, const uint8_t *frames,
 
 static enum err load_batch_row(struct loader *l, sqlite3_stmt *row)
 {
-	const char *from = db_text(row, 2);
+	const char *from = db_column_text(row, 2);
 	struct db_frames frames = db_column_frames(row, 6);
 	enum err e = db_resolve_frames(l->db, &frames, &l->frames);
 	bool bad = false;
@@ -186,8 +187,9 @@ static enum err load_batch_row(struct loader *l, sqlite3_stmt *row)
 		(struct saved_batch){ .hops = (uint8_t)sql.column_int64(row, 3),
 				      .own = sql.column_int64(row, 4) != 0,
 				      .single = sql.column_int64(row, 4) == 2 };
-	l->batch.row = db_number(row, 0, &bad) - l->db->last_row;
-	l->batch.came_ms = stored_to_clock_ms(l, db_number(row, 1, &bad));
+	l->batch.row = db_column_number(row, 0, &bad) - l->db->last_row;
+	l->batch.came_ms =
+		stored_to_clock_ms(l, db_column_number(row, 1, &bad));
 	l->verified = sql.column_int64(row, 5) != 0;
 	bad |= *from != '\0' && !addr_parse(from, strlen(from), &l->batch.from);
 	return bad ? ERR_SYNTAX : read_frames(l, frames.bytes, frames.n);

@@ -81,7 +81,7 @@ static enum err measure_disk_usage(struct db *d)
 
 enum err db_checkpoint(struct db *d, int mode)
 {
-	enum err e = db_watch_files(d);
+	enum err e = db_check_files_intact(d);
 
 	if (e != ERR_OK)
 		return e;
@@ -106,7 +106,7 @@ enum err db_prepare_writes(struct db *d)
 	if (e == ERR_OK && d->lacks_tables)
 		e = db_result(d, SQLITE_FULL);
 	if (e == ERR_OK && d->kind == DB_MESSAGES)
-		e = db_claim_blocks(d);
+		e = db_mark_used_blocks(d);
 	return e == ERR_OK ? measure_disk_usage(d) : e;
 }
 
@@ -189,7 +189,7 @@ static enum err limit_block_file_size(struct db *d)
 	return e;
 }
 
-enum err db_tidy(struct db *d)
+enum err db_run_maintenance(struct db *d)
 {
 	enum err e = is_checkpoint_due(d)
 			     ? db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE)
@@ -197,7 +197,7 @@ enum err db_tidy(struct db *d)
 
 	if (e == ERR_OK)
 		e = limit_block_file_size(d);
-	return e == ERR_OK ? db_pace(d) : e;
+	return e == ERR_OK ? db_limit_unsynced(d) : e;
 }
 
 /* Returns some free pages to the file system. The step is limited, because the
@@ -221,7 +221,7 @@ static enum err vacuum_free_pages(struct db *d, uint64_t free_bytes)
 enum err db_shrink(struct db *d, bool *convertible)
 {
 	uint64_t free_bytes = 0, kept = FREE_PAGES_MAX;
-	enum err e = db_watch_files(d);
+	enum err e = db_check_files_intact(d);
 
 	if (e == ERR_OK)
 		e = measure_disk_usage(d);

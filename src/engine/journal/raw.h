@@ -45,9 +45,9 @@ enum err MUST_CHECK raw_scan(const char *path, struct raw_scan *s);
 /* Checks the WAL of the database at `path`. Returns ERR_SYNTAX if intact
  * commits follow a bad frame or, with pages below 4 KiB, if anything follows a
  * bad header. May also fail with ERR_NOMEM, or ERR_SYSTEM with errno set. */
-enum err MUST_CHECK raw_check_log(const char *path, size_t page_bytes);
+enum err MUST_CHECK raw_check_wal(const char *path, size_t page_bytes);
 /* Builds a WAL header under which only frames with the given salt are valid. */
-void raw_make_log_head(uint8_t head[LOG_HEAD], size_t page_bytes,
-		       uint64_t salt);
+void raw_make_wal_header(uint8_t head[LOG_HEAD], size_t page_bytes,
+			 uint64_t salt);
 
 #endif

@@ -43,7 +43,8 @@ struct journal_state journal_state(struct journal *j);
 /* Translates a stream position from the daemon's earlier incarnation `run` into
  * a position of the current one. Returns false if the journal does not know
  * that incarnation. */
-bool journal_locate(struct journal *j, uint64_t run, int64_t *position);
+bool journal_translate_position(struct journal *j, uint64_t run,
+				int64_t *position);
 /* Returns the journal's id if a commit is likely to succeed, otherwise 0. */
 uint64_t journal_id(struct journal *j);
 /* Commits this member's messages before they are published. The caller holds
@@ -57,13 +58,13 @@ void journal_retract(struct journal *j, uint64_t seq);
 /* Asks the journal thread to commit this member's messages up to the sequence
  * number `commit` at once, and to fsync those up to `sync`. Does not wait; the
  * thread of the local clients is woken afterwards. */
-void journal_hurry(struct journal *j, uint64_t commit, uint64_t sync);
+void journal_request_flush(struct journal *j, uint64_t commit, uint64_t sync);
 /* Asks the journal thread to commit and fsync all messages up to that stream
  * position at once. Does not wait. */
-void journal_hurry_stream(struct journal *j, uint64_t place);
+void journal_request_stream_sync(struct journal *j, uint64_t place);
 /* Runs the fsync in the calling thread, so that the journal thread can go on
  * committing. Returns whether this member's messages up to `seq` now survive a
  * power loss. */
-bool journal_sync_here(struct member *me, uint64_t seq);
+bool journal_sync_in_caller(struct member *me, uint64_t seq);
 
 #endif

@@ -251,7 +251,7 @@ static enum err check_seed_lookups(const struct reach_test *s, bool own)
 	for (size_t i = 0; i < s->config->seed_count && e != ERR_OK; i++)
 		if (s->named[i] && addr_is_none(&s->own_seeds[i]) != own) {
 			enum err result =
-				lookup_result(s->config->seeds[i].host);
+				lookup_latest_result(s->config->seeds[i].host);
 
 			e = e != ERR_TIMEOUT || result == ERR_OK ? result : e;
 		}
@@ -279,7 +279,7 @@ static void report_dns_lookups(struct reach_test *s, int64_t end_ms,
 		struct dial_back_job x = { .reach_test = s,
 					   .seed = &s->config->seeds[i] };
 
-		if (lookup_result(x.seed->host) == ERR_MISLED)
+		if (lookup_latest_result(x.seed->host) == ERR_MISLED)
 			request_dial_back(&x.job, NULL, false);
 		e = check_seed_lookups(s, own);
 	}

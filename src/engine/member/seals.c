@@ -23,7 +23,7 @@ static void mark_newer_records(struct member *me, struct bytes rest,
 	const struct value_table *t = hub_lock_values(me->hub);
 
 	for (struct record r; next_owned_record(&rest, &r);)
-		*marks++ = table_would_take(t, &r);
+		*marks++ = table_would_accept(t, &r);
 	hub_unlock_values(me->hub);
 }
 
@@ -57,7 +57,7 @@ bool seals_verify(struct member *me, const struct addr *from,
 	for (bool *mark = m->verified; next_owned_record(&rest, &r); mark++) {
 		if (!*mark)
 			continue;
-		*mark = owner_has_sealed(&r);
+		*mark = owner_verify_record(&r);
 		if (!*mark)
 			report_bad_signature(me, from, &r);
 	}

@@ -165,7 +165,7 @@ static void follow_seed_address_change(struct tunnel *l)
 	struct tunnels *r = l->owner;
 
 	if (l->former || clock_ms() < l->stay_ms ||
-	    !seed_names_has_left(&l->seed, &l->address))
+	    !seed_names_has_moved_from(&l->seed, &l->address))
 		return;
 	log_event(r->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
 		  &l->address, "seed %s has moved to another address",
@@ -335,8 +335,8 @@ static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
 		if (open_and_serve_tunnel(l, w) > ms)
 			ms = PAUSE_MS;
-		down.lan.n = tunnels_lan(r, lan);
-		if (tunnels_open(r) == 0 && down.lan.n > 0)
+		down.lan.n = tunnels_get_lan_members(r, lan);
+		if (tunnels_open_count(r) == 0 && down.lan.n > 0)
 			r->tell(r->me->hub, &down);
 		stopped = sleep_with_jitter(w, ms) == ERR_STOPPED;
 	}
@@ -423,13 +423,13 @@ void tunnels_await(struct tunnels *r, const struct config_seed *seed)
 	mutex_unlock(&r->mu);
 }
 
-size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
+size_t tunnels_get_lan_members(struct tunnels *r, struct addr out[LAN_MAX])
 {
 	struct lan_routes known = relays_lan(keys_relays(r->me->to_peers.keys));
 	size_t n = 0;
 
 	mutex_lock(&r->mu);
-	if (r->tunnels != NULL && tunnels_open(r) == 0)
+	if (r->tunnels != NULL && tunnels_open_count(r) == 0)
 		for (; n < MIN(known.n, LAN_MAX); n++)
 			out[n] = known.v[n].member;
 	for (const struct tunnel *l = r->tunnels; l != NULL; l = l->next)
@@ -441,7 +441,7 @@ size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
 	return n;
 }
 
-size_t tunnels_open(const struct tunnels *r)
+size_t tunnels_open_count(const struct tunnels *r)
 {
 	size_t open = r != NULL ? r->open : 0;
 

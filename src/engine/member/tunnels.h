@@ -27,11 +27,11 @@ void tunnels_restart(struct tunnels *r, const struct identity *self);
  * seed needs the tunnel to verify this member's registration. */
 void tunnels_await(struct tunnels *r, const struct config_seed *seed);
 /* Returns the number of open tunnels, or 0 if `r` is NULL. */
-size_t tunnels_open(const struct tunnels *r);
+size_t tunnels_open_count(const struct tunnels *r);
 /* Copies the addresses of the members that a seed sees behind this member's
  * router, possibly including its own, and returns their number. While no tunnel
  * is open, the last known addresses are used. */
-size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX]);
+size_t tunnels_get_lan_members(struct tunnels *r, struct addr out[LAN_MAX]);
 /* Tells the tunnels' threads to end. Like tunnels_join and tunnels_free, it
  * accepts NULL. */
 void tunnels_stop(struct tunnels *r);

@@ -71,7 +71,7 @@ void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o)
 	u->reload.ctx = u;
 }
 
-int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
+int upkeep_prepare_poll(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
 {
 	int memory = memory_wait(u->me), renewal = renewal_wait(&u->renewal);
 
@@ -119,7 +119,7 @@ static void apply_configuration(struct member *me, const struct config *c)
 		log_warn(me->log, "keys", "%s", err_text(ERR_NOMEM));
 }
 
-void upkeep_go_on(struct upkeep *u)
+void upkeep_run_due_tasks(struct upkeep *u)
 {
 	enum company company = seeds_company(u->me->seeds);
 

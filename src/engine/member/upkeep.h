@@ -24,9 +24,9 @@ struct upkeep {
 void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o);
 /* Fills in the file descriptors to poll, and returns the timeout for poll().
  * Call it only after member_start. */
-int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS]);
+int upkeep_prepare_poll(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS]);
 /* Does the tasks that are due; call it after each poll. */
-void upkeep_go_on(struct upkeep *u);
+void upkeep_run_due_tasks(struct upkeep *u);
 /* Reads the configuration and the key file again, as on SIGHUP. Returns the new
  * configuration, for the caller to apply to its own components, or NULL if the
  * old one stays. */

@@ -15,11 +15,11 @@ void marks_open(const char *folder, long long most, struct log *log);
 void marks_close(void);
 /* Reads the mark of the run m->run into *m; seq is 0 for an unknown run.
  * Returns NULL, or the reason for a failure. Reads keep failing while a mark
- * from marks_note cannot be saved. */
+ * from marks_add_unsaved cannot be saved. */
 const char *marks_read(struct post_mark *m);
-void marks_note(struct post_mark m);
-/* Writes the marks from marks_note with one fsync. After a failure, they stay
- * in memory for the next attempt. */
+void marks_add_unsaved(struct post_mark m);
+/* Writes the marks from marks_add_unsaved with one fsync. After a failure, they
+ * stay in memory for the next attempt. */
 void marks_save(void);
 
 #endif

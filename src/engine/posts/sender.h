@@ -13,6 +13,6 @@ void post_queue_remove(struct post_queues *all, struct post_queue *q)
 /* Returns whether an earlier queue in the list is sending a backlog, so that
  * `q` must yield bandwidth. The first backlog does not yield: if all did, a
  * rise in network delay would shrink every window and stall all queues. */
-bool post_queue_has_rival(const struct post_queue *q);
+bool post_queue_must_yield(const struct post_queue *q);
 
 #endif

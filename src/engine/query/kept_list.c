@@ -31,7 +31,7 @@ static void record_departed_members(const struct snapshot *before,
 		const struct member_record *listed =
 			snapshot_find(now, &m->id.addr);
 
-		if (listed == NULL || snapshot_by_name(listed, m) != 0)
+		if (listed == NULL || snapshot_compare_names(listed, m) != 0)
 			buf_add(&departed, m, sizeof *m);
 	}
 	if (departed.failed)
@@ -74,7 +74,7 @@ bool kept_list_find(const char *name, int64_t since_ms,
 	return found;
 }
 
-void kept_list_departed(struct buf *records)
+void kept_list_get_departed(struct buf *records)
 {
 	mutex_lock(&mu);
 	buf_add(records, departed.data, departed.len);

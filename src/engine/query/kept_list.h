@@ -19,6 +19,6 @@ bool kept_list_find(const char *name, int64_t since_ms,
 		    struct member_record *out);
 /* Appends a struct member_record for each member that has dropped out of a
  * cached list, up to the latest 1,024. */
-void kept_list_departed(struct buf *records);
+void kept_list_get_departed(struct buf *records);
 
 #endif

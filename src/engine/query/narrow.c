@@ -14,24 +14,24 @@ static bool contradicts_machine_record(const struct snapshot *list,
 	for (size_t i = 0; i < list->count; i++) {
 		const struct member_record *m = &list->members[i];
 
-		if (snapshot_by_name(m, known) == 0 &&
-		    (snapshot_by_address(m, known) != 0 ||
-		     !selection_has(s, m)))
+		if (snapshot_compare_names(m, known) == 0 &&
+		    (snapshot_compare_addresses(m, known) != 0 ||
+		     !selection_matches_member(s, m)))
 			return true;
 	}
 	return false;
 }
 
-bool narrow_census(struct snapshot *out, const struct request *q,
-		   struct snapshot_options *how, struct bytes machines,
-		   enum err *e)
+bool census_for_one_machine(struct snapshot *out, const struct request *q,
+			    struct snapshot_options *how, struct bytes machines,
+			    enum err *e)
 {
 	struct snapshot_options narrow = *how;
 	struct member_record known;
 
 	if (q->name == NULL || q->all || *q->selection.names == '\0' ||
 	    !machine_find(machines, q->selection.names, &known) ||
-	    !selection_has(q->selection, &known))
+	    !selection_matches_member(q->selection, &known))
 		return false;
 	narrow.only = &known;
 	*e = census_take(out, &narrow, machines, CENSUS_LISTED);

@@ -9,8 +9,8 @@
  * the whole member list is needed instead. Otherwise *e is the result of
  * census_take, and *out is reliable only for that name. After asking the seeds
  * it sets how->quiet, so that a second fetch repeats no warning. */
-bool narrow_census(struct snapshot *out, const struct request *q,
-		   struct snapshot_options *how, struct bytes machines,
-		   enum err *e);
+bool census_for_one_machine(struct snapshot *out, const struct request *q,
+			    struct snapshot_options *how, struct bytes machines,
+			    enum err *e);
 
 #endif

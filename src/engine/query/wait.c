@@ -16,15 +16,15 @@ static void describe_slowest_download(const struct sheet *s, struct buf *out)
 	uint64_t least = 100;
 
 	for (const struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
-		struct fetched f = r->fetched;
+		struct member_progress f = r->fetched;
 
 		if (r->settled || 100 * f.held >= least * f.size)
 			continue;
 		least = 100 * f.held / f.size;
 		buf_reset(out);
-		census_add_member(out, &(size_t){ 0 }, "", &r->member);
+		census_append_member_name(out, &(size_t){ 0 }, "", &r->member);
 		buf_fmt(out, " %s, %d%% of %.1f MiB; ",
-			outcome_word(r->outcome), (int)least,
+			outcome_to_word(r->outcome), (int)least,
 			(double)f.size / (1 << 20));
 	}
 }
@@ -38,17 +38,17 @@ static void show_progress(struct sheet *s, const struct request *q,
 
 	for (const struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
 		if (!r->settled)
-			census_add_member(&names, &open,
-					  "; pending: ", &r->member);
+			census_append_member_name(&names, &open,
+						  "; pending: ", &r->member);
 		else
-			failed += request_weigh(q, r->outcome) ==
+			failed += request_classify_outcome(q, r->outcome) ==
 				  STANDING_FAILURE;
 	}
 	describe_slowest_download(s, &text);
 	buf_fmt(&text, ROUND_PROGRESS ", %zu failed%s ", open, s->count, failed,
 		buf_said(&names));
 	if (request_wants_receipts(q))
-		sheet_print(s, s, q, false, lines);
+		results_print_rows(s, s, q, false, lines);
 	show(lines, buf_said(&text));
 	buf_free(&text);
 	buf_free(&names);
@@ -65,7 +65,7 @@ static enum err run_round(struct wait *w, struct request *q,
 	enum err e = ERR_NOMEM;
 
 	if (!step.everyone)
-		sheet_group_open(&w->sheet, &group);
+		results_list_pending_members(&w->result_table, &group);
 	q->group = step.everyone ? NULL : buf_said(&group);
 	q->repeat_until_ms = step.until_ms;
 	q->keeps_list = !step.relists;
@@ -77,23 +77,24 @@ static enum err run_round(struct wait *w, struct request *q,
 	if (e != ERR_OK) {
 		buf_str(why, buf_said(&next.notes));
 	} else if (!step.everyone && request_wants_receipts(q)) {
-		sheet_add_receipts(&w->sheet, &next);
-	} else if (sheet_keep_missing(&next, q, w->sheet.rows,
-				      w->sheet.count)) {
-		struct sheet earlier = w->sheet;
+		results_merge_receipts(&w->result_table, &next);
+	} else if (results_keep_missing_rows(&next, q, w->result_table.rows,
+					     w->result_table.count)) {
+		struct sheet earlier = w->result_table;
 
-		w->sheet = next;
+		w->result_table = next;
 		next = earlier;
 	} else {
 		buf_str(why, err_text(ERR_NOMEM));
 		e = ERR_NOMEM;
 	}
 	if (e == ERR_OK)
-		wait_credit(&w->state, clock_ms(), q, w->sheet.gained);
-	wait_record(&w->state, step, asked_ms, clock_ms(),
-		    e == ERR_OK ? &w->sheet : NULL);
+		wait_extend_on_progress(&w->state, clock_ms(), q,
+					w->result_table.gained);
+	wait_record_round(&w->state, step, asked_ms, clock_ms(),
+			  e == ERR_OK ? &w->result_table : NULL);
 	q->group = NULL;
-	sheet_free(&next);
+	results_free_table(&next);
 	buf_free(&group);
 	return e;
 }
@@ -101,7 +102,7 @@ static enum err run_round(struct wait *w, struct request *q,
 static void write_wait_summary(struct sheet *s, const struct request *q,
 			       struct buf *out)
 {
-	struct tally t = sheet_tally(s, q);
+	struct tally t = results_count_outcomes(s, q);
 	struct bytes rest = q->stamps;
 	struct buf verb = { 0 };
 	struct record r = { 0 };
@@ -118,11 +119,11 @@ static void write_wait_summary(struct sheet *s, const struct request *q,
 	else
 		buf_str(&verb, "passed the check for failed or waiting values");
 	buf_reset(out);
-	tally_text(&t, q, buf_said(&verb), out);
+	tally_format_summary(&t, q, buf_said(&verb), out);
 	for (size_t i = 0, named = 0; i < s->count && t.no_hook > 0; i++)
 		if (s->rows[i].outcome == OUTCOME_NO_HOOK)
-			census_add_member(out, &named, "; no hook on ",
-					  &s->rows[i].member);
+			census_append_member_name(out, &named, "; no hook on ",
+						  &s->rows[i].member);
 	buf_str(out, buf_said(&s->notes));
 	buf_free(&verb);
 }
@@ -133,8 +134,8 @@ static struct wait_step sleep_until_next_step(const struct wait *w,
 					      const struct snapshot_options *o)
 {
 	for (;;) {
-		struct wait_step step =
-			wait_next(&w->state, clock_ms(), q, &w->sheet);
+		struct wait_step step = wait_next_step(&w->state, clock_ms(), q,
+						       &w->result_table);
 
 		if (w->state.rounds > 0 && o->cancelled != NULL &&
 		    o->cancelled(o->ctx))
@@ -157,8 +158,8 @@ enum err wait_run(struct wait *w, struct request *q,
 		struct wait_step step;
 		enum err result;
 
-		if (o->progress != NULL && w->sheet.count > 0)
-			show_progress(&w->sheet, q, o->progress, lines);
+		if (o->progress != NULL && w->result_table.count > 0)
+			show_progress(&w->result_table, q, o->progress, lines);
 		step = sleep_until_next_step(w, q, &o->snapshot);
 		if (step.action == WAIT_FINISH)
 			break;
@@ -170,12 +171,13 @@ enum err wait_run(struct wait *w, struct request *q,
 		e = step.everyone ? result : e;
 	}
 	if (e == ERR_OK) {
-		sheet_print(&w->sheet, &w->sheet, q, true, lines);
-		write_wait_summary(&w->sheet, q, summary);
-		if (sheet_judge(&w->sheet, q) != SHEET_MET)
+		results_print_rows(&w->result_table, &w->result_table, q, true,
+				   lines);
+		write_wait_summary(&w->result_table, q, summary);
+		if (results_overall_verdict(&w->result_table, q) != RESULTS_MET)
 			e = ERR_REFUSED;
 	}
-	sheet_free(&w->sheet);
+	results_free_table(&w->result_table);
 	return e;
 }
 
@@ -192,7 +194,7 @@ static enum err run_round_in_process(void *options, struct request *q,
 		o->findings->absent = 0;
 	}
 	e = round_run(q, o, &text, &out->notes);
-	if (e == ERR_OK && !sheet_read(out, &text))
+	if (e == ERR_OK && !results_parse_table(out, &text))
 		e = ERR_SYNTAX;
 	/* Only the first round warns about failing seeds. */
 	o->snapshot.quiet = true;
@@ -200,8 +202,9 @@ static enum err run_round_in_process(void *options, struct request *q,
 	return e;
 }
 
-enum err wait_serve(const struct request *q, const struct round_options *o,
-		    struct buf *lines, struct buf *summary)
+enum err wait_serve_request(const struct request *q,
+			    const struct round_options *o, struct buf *lines,
+			    struct buf *summary)
 {
 	struct round_findings findings = { 0 };
 	struct round_options how = *o;
@@ -209,10 +212,10 @@ enum err wait_serve(const struct request *q, const struct round_options *o,
 	struct wait w = { .round = run_round_in_process, .ctx = &how };
 	enum err e;
 
-	if (q->sheet || !request_wants_receipts(q))
+	if (q->result_table || !request_wants_receipts(q))
 		return round_run(q, o, lines, summary);
 	how.findings = &findings;
-	rounds.sheet = true;
+	rounds.result_table = true;
 	wait_begin(&w.state, clock_ms(), clock_left(q->deadline_ms), 0);
 	/* The caller has just fetched the member list, so the first round need
 	 * not. */

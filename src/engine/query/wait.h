@@ -1,7 +1,7 @@
 /* Waits until the members have received a message, a value or a file, or have
- * applied it, by running the rounds that wait_next schedules. The functions
- * block. They return the errors of round_run, and ERR_REFUSED if some member
- * has not succeeded. */
+ * applied it, by running the rounds that wait_next_step schedules. The
+ * functions block. They return the errors of round_run, and ERR_REFUSED if some
+ * member has not succeeded. */
 #ifndef QUERY_WAIT_H
 #define QUERY_WAIT_H
 
@@ -10,7 +10,7 @@
 
 struct wait {
 	struct wait_state state;
-	struct sheet sheet; /* The latest result of each member. */
+	struct sheet result_table; /* The latest result of each member. */
 	/* Runs one round, and stores its results in the empty table *out. On
 	 * failure, out->notes has the reason. */
 	enum err (*round)(void *ctx, struct request *q, struct sheet *out);
@@ -25,7 +25,8 @@ enum err wait_run(struct wait *w, struct request *q,
 		  struct buf *summary);
 /* Carries out a request in this process. For receipts, it repeats rounds until
  * all have arrived or the time is up. Any other request takes one round. */
-enum err wait_serve(const struct request *q, const struct round_options *o,
-		    struct buf *lines, struct buf *summary);
+enum err wait_serve_request(const struct request *q,
+			    const struct round_options *o, struct buf *lines,
+			    struct buf *summary);
 
 #endif

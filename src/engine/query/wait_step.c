@@ -79,9 +79,11 @@ static bool is_wait_over(const struct wait_state *w, int64_t now_ms,
 	if (w->failed && s->count == 0)
 		return true;
 	if (!request_asks_states(q))
-		return sheet_is_settled(s) || now_ms >= w->end_ms;
-	if (w->checked && !w->failed && sheet_judge(s, q) != SHEET_OPEN)
-		return !w->stale || sheet_judge(s, q) == SHEET_FAILED;
+		return results_are_all_final(s) || now_ms >= w->end_ms;
+	if (w->checked && !w->failed &&
+	    results_overall_verdict(s, q) != RESULTS_PENDING)
+		return !w->stale ||
+		       results_overall_verdict(s, q) == RESULTS_FAILED;
 	/* It takes two rounds to see whether a file makes progress. */
 	return w->checked && w->answered_ms >= w->end_ms &&
 	       w->sought_ms >= w->return_ms &&
@@ -124,11 +126,11 @@ static int64_t next_round_start_ms(const struct wait_state *w,
 		   limit_ms);
 }
 
-struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
-			   const struct request *q, const struct sheet *s)
+struct wait_step wait_next_step(const struct wait_state *w, int64_t now_ms,
+				const struct request *q, const struct sheet *s)
 {
 	bool checks = request_asks_states(q), first = w->rounds == 0;
-	bool settled = !first && sheet_is_settled(s);
+	bool settled = !first && results_are_all_final(s);
 	/* After this time only final checks start, so that a slow round does
 	 * not overrun --wait by much. */
 	int64_t last_ms = w->end_ms - (checks ? slow_network_margin_ms(w) : 0);
@@ -160,13 +162,14 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 		step = (struct wait_step){ WAIT_ASK,
 					   MIN(now_ms + length_ms, last_ms),
 					   .everyone = first };
-	step.relists = needs_new_member_list(w, now_ms, step.everyone,
-					     sheet_judge(s, q) == SHEET_MET, s);
+	step.relists = needs_new_member_list(
+		w, now_ms, step.everyone,
+		results_overall_verdict(s, q) == RESULTS_MET, s);
 	return step;
 }
 
-void wait_credit(struct wait_state *w, int64_t now_ms, const struct request *q,
-		 uint64_t gained)
+void wait_extend_on_progress(struct wait_state *w, int64_t now_ms,
+			     const struct request *q, uint64_t gained)
 {
 	int64_t took_ms = now_ms - MAX(w->answered_ms, w->begun_ms);
 	int64_t start_ms = MIN(now_ms, w->begun_ms + q->overtime_ms);
@@ -177,8 +180,8 @@ void wait_credit(struct wait_state *w, int64_t now_ms, const struct request *q,
 		w->end_ms = MAX(w->end_ms, start_ms + w->wait_ms);
 }
 
-void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
-		 int64_t now_ms, const struct sheet *s)
+void wait_record_round(struct wait_state *w, struct wait_step step,
+		       int64_t asked_ms, int64_t now_ms, const struct sheet *s)
 {
 	int list_ms = s != NULL ? s->list_ms : 0;
 
@@ -193,7 +196,7 @@ void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 		     (step.everyone && s != NULL &&
 		      (asked_ms + list_ms > step.until_ms + 1 ||
 		       (now_ms - asked_ms - list_ms <= FRESH_MS &&
-			sheet_is_settled(s))));
+			results_are_all_final(s))));
 	if (step.relists)
 		w->sought_ms = asked_ms;
 	if (list_ms > 0) {

@@ -56,16 +56,16 @@ void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
 		int64_t spent_ms);
 /* Returns the next step of the wait, given the members' latest results in
  * `s`. */
-struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
-			   const struct request *q, const struct sheet *s);
+struct wait_step wait_next_step(const struct wait_state *w, int64_t now_ms,
+				const struct request *q, const struct sheet *s);
 /* Updates the state after the round for `step`. `s` has the results, or is NULL
  * if the round has failed. */
-void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
-		 int64_t now_ms, const struct sheet *s);
+void wait_record_round(struct wait_state *w, struct wait_step step,
+		       int64_t asked_ms, int64_t now_ms, const struct sheet *s);
 /* Restarts the --wait period if a member is receiving fast enough: `gained` is
  * how many messages or writes it has newly confirmed in the round that ends
- * now. Call this before wait_record. */
-void wait_credit(struct wait_state *w, int64_t now_ms, const struct request *q,
-		 uint64_t gained);
+ * now. Call this before wait_record_round. */
+void wait_extend_on_progress(struct wait_state *w, int64_t now_ms,
+			     const struct request *q, uint64_t gained);
 
 #endif

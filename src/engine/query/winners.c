@@ -17,7 +17,7 @@ static struct member_record *find_slot_by_name(const char *about) NEEDS(mu)
 	return NULL;
 }
 
-void winner_note(const struct member_record *m)
+void winner_remember(const struct member_record *m)
 {
 	struct member_record *slot;
 

@@ -7,7 +7,7 @@
 
 #include "engine/roster/snapshot.h"
 
-void winner_note(const struct member_record *m);
+void winner_remember(const struct member_record *m);
 bool winner_find(const char *name, struct member_record *out);
 void winner_forget(const char *name);
 

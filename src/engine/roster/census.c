@@ -94,7 +94,7 @@ static struct member_record *find_address(struct records r,
 	struct member_record key = { .id.addr = *a };
 
 	return r.n > 0 ? bsearch(&key, r.v, r.n, sizeof key,
-				 snapshot_by_address)
+				 snapshot_compare_addresses)
 		       : NULL;
 }
 
@@ -103,7 +103,7 @@ static struct member_record *find_machine(const struct census *c,
 {
 	struct records r = c->machines;
 
-	return r.n > 0 ? bsearch(m, r.v, r.n, sizeof *m, snapshot_by_name)
+	return r.n > 0 ? bsearch(m, r.v, r.n, sizeof *m, snapshot_compare_names)
 		       : NULL;
 }
 
@@ -260,7 +260,7 @@ static void find_undialable_machines(struct census *c, const struct probe *v,
 
 	for (const struct probe *p = v; p < v + n && c->certain; p++)
 		if (p->error == ERR_OK &&
-		    machines_total_is_from(&c->local, &p->found.id))
+		    machines_checksum_is_from(&c->local, &p->found.id))
 			local = p;
 	for (const struct probe *p = v; p < v + n && local != NULL; p++)
 		if (p->absent != NULL && p->error != ERR_OK)
@@ -273,10 +273,10 @@ static void sort_unique(struct buf *b)
 	struct records r = records_in_buffer(b);
 	size_t kept = 0;
 
-	sort_records(r, snapshot_by_address);
+	sort_records(r, snapshot_compare_addresses);
 	for (size_t i = 0; i < r.n; i++)
 		if (kept == 0 ||
-		    snapshot_by_address(&r.v[kept - 1], &r.v[i]) != 0)
+		    snapshot_compare_addresses(&r.v[kept - 1], &r.v[i]) != 0)
 			r.v[kept++] = r.v[i];
 		else if (r.v[i].id.incarnation != 0)
 			r.v[kept - 1] = r.v[i];
@@ -357,12 +357,13 @@ static void add_probe_targets(const struct census *c, struct buf *targets)
 		const struct member_record *machine = find_machine(c, m);
 
 		if (targets->len > 0 &&
-		    machines_total_is_from(&c->local, &m->id))
+		    machines_checksum_is_from(&c->local, &m->id))
 			/* Probe the local daemon too, to learn which machines
 			 * are its neighbors. */
 			buf_add(targets, m, sizeof *m);
-		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
-					snapshot_by_address(m, machine) == 0))
+		if (machine == NULL ||
+		    (c->depth < CENSUS_VERIFY &&
+		     snapshot_compare_addresses(m, machine) == 0))
 			continue;
 		buf_add(targets, m, sizeof *m);
 		buf_add(targets, machine, sizeof *machine);
@@ -473,7 +474,7 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 {
 	struct census c = { .options = o,
 			    .depth = depth,
-			    .local = machines_total(machines),
+			    .local = machines_checksum_record(machines),
 			    .greeting = { o->keys, .role = CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
 	struct buf known = { 0 };
@@ -482,7 +483,7 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 	for (struct member_record m; machine_next(&machines, &m);)
 		buf_add(&known, &m, sizeof m);
 	c.machines = records_in_buffer(&known);
-	sort_records(c.machines, snapshot_by_name);
+	sort_records(c.machines, snapshot_compare_names);
 	e = fetch_list_and_search(&c, out);
 	if (e == ERR_OK && c.slow && !c.certain) {
 		snapshot_free(out);
@@ -500,8 +501,8 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 	return e;
 }
 
-void census_add_member(struct buf *names, size_t *count, const char *label,
-		       const struct member_record *m)
+void census_append_member_name(struct buf *names, size_t *count,
+			       const char *label, const struct member_record *m)
 {
 	struct about about = about_split(m->about);
 
@@ -522,13 +523,13 @@ void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 		buf_fmt(notice, "%s%s", list.doubt,
 			!all && list.absent > 0 ? "; " : "");
 	for (size_t named = 0; !all && named < list.absent;)
-		census_add_member(notice, &named, "absent: ",
-				  &list.members[list.count + named]);
+		census_append_member_name(notice, &named, "absent: ",
+					  &list.members[list.count + named]);
 	for (size_t i = 0; i < list.count; i++)
 		if (snapshot_is_undialable(&list.members[i]))
-			census_add_member(notice, &undialable,
-					  notice->len > 0 ? "; " : "",
-					  &list.members[i]);
+			census_append_member_name(notice, &undialable,
+						  notice->len > 0 ? "; " : "",
+						  &list.members[i]);
 	if (undialable > 0)
 		buf_str(notice, UNDIALABLE_NOTE);
 	if (!all)

@@ -42,8 +42,9 @@ enum err MUST_CHECK census_take(struct snapshot *out,
 /* Appends the member's name (or else its address) to a comma-separated list
  * that begins with `label`, and increments *count. After ten names, the list
  * ends with "and more". */
-void census_add_member(struct buf *names, size_t *count, const char *label,
-		       const struct member_record *m);
+void census_append_member_name(struct buf *names, size_t *count,
+			       const char *label,
+			       const struct member_record *m);
 /* Formats the output of --members. The list goes into *lines, and any remark
  * for stderr into *notice. */
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,

@@ -28,7 +28,7 @@ bool selection_is_given(struct selection s)
 	return *s.tags != '\0' || *s.names != '\0';
 }
 
-bool selection_has(struct selection s, const struct member_record *m)
+bool selection_matches_member(struct selection s, const struct member_record *m)
 {
 	struct about about = about_split(m->about);
 
@@ -43,7 +43,7 @@ static bool has_selected_member_named(struct selection s,
 				      const char *name, size_t n)
 {
 	for (size_t i = 0; i < list->count + list->absent; i++)
-		if (selection_has(s, &list->members[i]) &&
+		if (selection_matches_member(s, &list->members[i]) &&
 		    list_has(about_split(list->members[i].about).name, name, n))
 			return true;
 	return false;
@@ -90,7 +90,7 @@ bool selection_apply(struct selection s, struct snapshot *list, struct buf *why)
 	size_t kept = 0, live = 0;
 
 	for (size_t i = 0; i < list->count + list->absent; i++) {
-		if (!selection_has(s, &list->members[i]))
+		if (!selection_matches_member(s, &list->members[i]))
 			continue;
 		list->members[kept++] = list->members[i];
 		live += i < list->count;

@@ -17,7 +17,8 @@ bool list_has(const char *list, const char *item, size_t n);
  * comma-separated. */
 bool list_has_all(const char *list, const char *items);
 bool selection_is_given(struct selection s);
-bool selection_has(struct selection s, const struct member_record *m);
+bool selection_matches_member(struct selection s,
+			      const struct member_record *m);
 /* Returns whether every name in the selection belongs to a member or absent
  * machine with the selected tags. If not, appends an error message to *why. */
 bool selection_check(struct selection s, const struct snapshot *list,

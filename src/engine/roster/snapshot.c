@@ -18,14 +18,14 @@ static void append_member_record(void *records, const struct member_record *m)
 	buf_add(records, m, sizeof *m);
 }
 
-int snapshot_by_address(const void *a, const void *b)
+int snapshot_compare_addresses(const void *a, const void *b)
 {
 	const struct member_record *x = a, *y = b;
 
 	return addr_compare(&x->id.addr, &y->id.addr);
 }
 
-int snapshot_by_name(const void *a, const void *b)
+int snapshot_compare_names(const void *a, const void *b)
 {
 	const struct member_record *x = a, *y = b;
 
@@ -78,13 +78,13 @@ static enum err fetch_from_seeds(const struct snapshot_options *o,
 
 	if (e == ERR_OK)
 		e = wait_for_member_list(w, o);
-	list->edition = e == ERR_OK ? watch_edition(w) : 0;
+	list->edition = e == ERR_OK ? watch_list_version(w) : 0;
 	list->confirmed_until_ms = 0;
 	buf_free(&list->records);
 	if (e == ERR_OK && out != NULL) {
-		out->doubt = watch_doubt(w);
-		out->certain = watch_knows_all(w);
-		watch_each(w, append_member_record, &list->records);
+		out->doubt = watch_incomplete_reason(w);
+		out->certain = watch_is_list_complete(w);
+		watch_for_each_member(w, append_member_record, &list->records);
 	}
 	watch_close(w);
 	return e;
@@ -125,7 +125,7 @@ enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
 		snapshot_free(out);
 	if (out->count > 0)
 		qsort(out->members, out->count, sizeof *out->members,
-		      snapshot_by_address);
+		      snapshot_compare_addresses);
 	return e;
 }
 
@@ -156,7 +156,7 @@ const struct member_record *snapshot_find(const struct snapshot *c,
 	if (c == NULL || c->count == 0)
 		return NULL;
 	return bsearch(&key, c->members, c->count, sizeof key,
-		       snapshot_by_address);
+		       snapshot_compare_addresses);
 }
 
 bool snapshot_find_named(const struct snapshot *c, const char *name,
@@ -252,7 +252,8 @@ void snapshot_record_json(struct buf *b, const struct member_record *m)
 	buf_str(b, m->state == MEMBER_ABSENT ? ",\"absent\":true}\n" : "}\n");
 }
 
-void snapshot_array(struct buf *b, const struct snapshot *c, size_t from)
+void snapshot_append_json_array(struct buf *b, const struct snapshot *c,
+				size_t from)
 {
 	buf_char(b, '[');
 	for (size_t i = from; i < c->count + c->absent; i++) {

@@ -11,8 +11,8 @@
  * owner zeroes the struct at first, and frees `records` at the end. */
 struct snapshot_cache {
 	struct buf records;
-	/* The version of the cached list, from watch_edition. 0 means that it
-	 * must be fetched again. */
+	/* The version of the cached list, from watch_list_version. 0 means that
+	 * it must be fetched again. */
 	uint64_t edition;
 	/* Until this time, a census trusts the cached list without probing
 	 * machines. 0 if no search has confirmed it. */
@@ -68,8 +68,8 @@ enum err MUST_CHECK snapshot_take(struct snapshot *out,
 void snapshot_free(struct snapshot *c);
 const char *snapshot_error(enum err e);
 /* Orders two struct member_record, for qsort and bsearch. */
-int snapshot_by_address(const void *a, const void *b);
-int snapshot_by_name(const void *a, const void *b);
+int snapshot_compare_addresses(const void *a, const void *b);
+int snapshot_compare_names(const void *a, const void *b);
 
 #define UNDIALABLE_CURE "open its port, or set [store] use_relay = yes there"
 #define UNDIALABLE_NOTE ": linked, but cannot be dialed; " UNDIALABLE_CURE
@@ -95,7 +95,8 @@ void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
 /* Appends the members and absent machines as a JSON array, starting at index
  * `from`. */
-void snapshot_array(struct buf *b, const struct snapshot *c, size_t from);
+void snapshot_append_json_array(struct buf *b, const struct snapshot *c,
+				size_t from);
 void snapshot_record_text(struct buf *b, const struct member_record *m);
 /* Appends the member's fields to a JSON object that the caller has opened, and
  * ends the object and the line. */

@@ -126,7 +126,7 @@ static void run_peer_check(struct job *job, struct waker *waker, bool stopped)
 			probe_peer_identity(c, waker, &found);
 
 		mutex_lock(&w->mu);
-		roster_dialed(w->roster, &c->id, outcome, &found);
+		roster_on_dial_result(w->roster, &c->id, outcome, &found);
 		cond_signal(&w->progress);
 		mutex_unlock(&w->mu);
 	}
@@ -200,8 +200,8 @@ static enum err apply_seed_reply(struct source *s,
 	else if (w->options.edition_only)
 		*pause_ms = RETRY_MS;
 	else
-		e = roster_answer(w->roster, s->number, list, clock_ms(),
-				  pause_ms);
+		e = roster_on_seed_reply(w->roster, s->number, list, clock_ms(),
+					 pause_ms);
 	mutex_unlock(&w->mu);
 	return e;
 }
@@ -216,7 +216,8 @@ static enum err fetch_seed_changes(struct source *s, int64_t *pause_ms)
 		struct message question = { .type = MSG_GET_PEER_LIST }, reply;
 
 		mutex_lock(&w->mu);
-		question.get_peer_list = roster_question(w->roster, s->number);
+		question.get_peer_list =
+			roster_next_request(w->roster, s->number);
 		mutex_unlock(&w->mu);
 		if (w->options.edition_only)
 			question.get_peer_list =
@@ -268,7 +269,7 @@ static void record_poll_result(struct source *s, enum err e)
 	w->incomplete &= ~bit;
 	w->stopped = e == ERR_REFUSED ? w->stopped | bit : w->stopped & ~bit;
 	if (e != ERR_OK)
-		roster_no_answer(w->roster, s->number);
+		roster_on_seed_failure(w->roster, s->number);
 	else if (s->incomplete)
 		w->incomplete |= bit;
 	else
@@ -285,9 +286,10 @@ static void record_poll_result(struct source *s, enum err e)
 	if (all_tried) {
 		w->tried_ms = clock_ms();
 		if (w->options.changed != NULL)
-			log_event(w->options.log, LOG_INFO, KIND_PLAIN,
-				  WAY_NONE, "members", NULL, "following %zu",
-				  roster_each(w->roster, NULL, NULL));
+			log_event(
+				w->options.log, LOG_INFO, KIND_PLAIN, WAY_NONE,
+				"members", NULL, "following %zu",
+				roster_for_each_member(w->roster, NULL, NULL));
 		cond_signal(&w->progress);
 	}
 	mutex_unlock(&w->mu);
@@ -422,7 +424,7 @@ enum err watch_start(struct watch **out, const struct config *c,
 static enum watch_state initial_list_state_locked(struct watch *w) NEEDS(w->mu)
 {
 	if ((w->untried > 0 && clock_ms() < w->enough_ms) ||
-	    (roster_dials(w->roster) > 0 &&
+	    (roster_pending_dial_count(w->roster) > 0 &&
 	     clock_ms() < w->tried_ms + 2 * w->dial_timeout_ms))
 		return WATCH_READING;
 	return w->answered ? WATCH_READY : WATCH_NO_SEED;
@@ -443,7 +445,7 @@ enum watch_state watch_wait(struct watch *w, int64_t deadline_ms)
 
 /* A seed that refuses connections is not running and lists no members, so it
  * does not count as silent. */
-const char *watch_doubt(struct watch *w)
+const char *watch_incomplete_reason(struct watch *w)
 {
 	const char *doubt = NULL;
 	int complete, silent;
@@ -467,7 +469,7 @@ const char *watch_doubt(struct watch *w)
 	return doubt;
 }
 
-bool watch_knows_all(struct watch *w)
+bool watch_is_list_complete(struct watch *w)
 {
 	bool all;
 
@@ -477,14 +479,15 @@ bool watch_knows_all(struct watch *w)
 	return all;
 }
 
-uint64_t watch_edition(struct watch *w)
+uint64_t watch_list_version(struct watch *w)
 {
 	uint64_t sum;
 	bool known;
 
 	mutex_lock(&w->mu);
 	sum = w->complete;
-	known = is_list_complete_locked(w) && roster_dials(w->roster) == 0;
+	known = is_list_complete_locked(w) &&
+		roster_pending_dial_count(w->roster) == 0;
 	for (unsigned i = 0; i < w->source_count; i++) {
 		sum = sum * EDITION_FACTOR * EDITION_FACTOR +
 		      w->sources[i].edition;
@@ -495,12 +498,12 @@ uint64_t watch_edition(struct watch *w)
 	return known ? sum : 0;
 }
 
-size_t watch_each(struct watch *w, roster_taker *take, void *ctx)
+size_t watch_for_each_member(struct watch *w, roster_callback *take, void *ctx)
 {
 	size_t n;
 
 	mutex_lock(&w->mu);
-	n = roster_each(w->roster, take, ctx);
+	n = roster_for_each_member(w->roster, take, ctx);
 	mutex_unlock(&w->mu);
 	return n;
 }

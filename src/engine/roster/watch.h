@@ -13,11 +13,12 @@ struct watch_options {
 	struct log *log;   /* Receives warnings. If NULL, they go to stderr. */
 	/* Called when a member joins or dies. It runs under watch.mu, so it
 	 * must only queue the event. NULL if the list is read just once. */
-	roster_taker *changed;
+	roster_callback *changed;
 	void *ctx;
 	bool current; /* Report the members of the initial list as joins too. */
 	bool quiet;   /* Suppresses the warnings about failing seeds. */
-	/* Fetch only the list's version (watch_edition), not its members. */
+	/* Fetch only the list's version (watch_list_version), not its members.
+	 */
 	bool edition_only;
 	/* If not NULL, ask only for members with this record's name or address.
 	 * Such a watch is good for one reading only. */
@@ -42,14 +43,14 @@ enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
 enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
 /* Returns a static text that says why the member list may be incomplete, or
  * NULL. */
-const char *watch_doubt(struct watch *w);
+const char *watch_incomplete_reason(struct watch *w);
 /* Whether enough seeds gave complete lists that no member can be missing. */
-bool watch_knows_all(struct watch *w);
+bool watch_is_list_complete(struct watch *w);
 /* Returns a version number for the member list, which stays the same while the
  * same seeds answer and report no change. It is 0 if the list is uncertain, or
  * a seed is too old to report changes. */
-uint64_t watch_edition(struct watch *w);
-size_t watch_each(struct watch *w, roster_taker *take, void *ctx);
+uint64_t watch_list_version(struct watch *w);
+size_t watch_for_each_member(struct watch *w, roster_callback *take, void *ctx);
 /* Stops the watch's threads and frees it. Accepts NULL. */
 void watch_close(struct watch *w);
 

@@ -24,11 +24,11 @@ static bool is_own_write(const struct config *c, const struct record *r)
 	       memcmp(r->writer.at, name, r->writer.n) == 0;
 }
 
-bool dropped_take_row(struct values *v, struct value_table *t,
-		      const struct record *r)
+bool dropped_reject_row(struct values *v, struct value_table *t,
+			const struct record *r)
 {
 	struct dropped *d = &v->dropped;
-	bool stray = record_is_stray(r);
+	bool stray = record_is_unstorable(r);
 
 	if (!stray && (r->sealed || !is_owned_key(r->key)))
 		return false;
@@ -36,7 +36,7 @@ bool dropped_take_row(struct values *v, struct value_table *t,
 	/* A stray row may have overwritten a file's row, including its hook
 	 * mark. */
 	v->disk.file.lost_rows |= stray;
-	if (stray || !table_would_take(t, r))
+	if (stray || !table_would_accept(t, r))
 		return true;
 	doubts_add(&t->doubts, r->key);
 	d->keys++;
@@ -168,13 +168,13 @@ static enum err delete_rows(struct values *v)
 		c.dropped.n -= rest.n;
 		e = db_save_values(db, &c);
 		if (e == ERR_OK)
-			e = db_tidy(db);
+			e = db_run_maintenance(db);
 	}
 	return e;
 }
 
 /* A rejected row that cannot be deleted is skipped again at the next start. */
-enum err dropped_settle(struct values *v)
+enum err dropped_purge_rows(struct values *v)
 {
 	struct dropped *d = &v->dropped;
 	enum err e = d->own_keys > 0 ? export_dropped_writes(v) : ERR_OK;

@@ -24,7 +24,7 @@ static bool rerun_next_keys(struct hook_queue *q, const struct key_filter *f,
 		const struct value *v = table_at(q->table, slot);
 		enum err e = ERR_NOT_FOUND;
 
-		if (f->text != all_keys || !mark_settles_deletion(v))
+		if (f->text != all_keys || !deletion_needs_no_run(v))
 			e = hook_queue_rerun(q, slot, clock_ms());
 		out->keys += e == ERR_OK;
 		out->short_of_memory |= e == ERR_NOMEM;

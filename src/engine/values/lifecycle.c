@@ -26,7 +26,7 @@ static bool complete_if_alone(struct values *v)
 	if (!t->refused)
 		table_set_complete(t);
 	hub_unlock_values(v->me->hub);
-	hub_spread_values(v->me->hub);
+	hub_broadcast_values(v->me->hub);
 	return false;
 }
 
@@ -39,7 +39,7 @@ static void update_and_save_doubts(struct values *v)
 
 	hub_unlock_values(v->me->hub);
 	if (lone && v->me->begun && values_outlook(v).company == VALUES_ALONE) {
-		doubts_end(&hub_lock_values(v->me->hub)->doubts);
+		doubts_clear(&hub_lock_values(v->me->hub)->doubts);
 		hub_unlock_values(v->me->hub);
 	}
 	(void)dropped_save_doubts(v);
@@ -73,12 +73,12 @@ static void *values_thread_main(void *arg)
 		v->busy_ms = clock_ms();
 		incomplete =
 			incomplete && (!v->me->begun || complete_if_alone(v));
-		wait_ms = writes_work(v) ? VALUES_TICK_MS : -1;
+		wait_ms = writes_execute_next(v) ? VALUES_TICK_MS : -1;
 		if (wait_ms > 0)
 			values_watch(v, &v->idle);
 		if (v->persistent) {
 			update_and_save_doubts(v);
-			due_ms = disk_work(v, closing);
+			due_ms = disk_run_maintenance(v, closing);
 		}
 		v->busy_ms = INT64_MAX;
 		if (closing && (due_ms != 0 || v->failing))
@@ -98,7 +98,7 @@ static void *values_thread_main(void *arg)
 static void values_free(struct values *v)
 {
 	hub_observe_values(v->me->hub, NULL, NULL);
-	content_end(v->me);
+	content_stop(v->me);
 	db_free(v->disk.file.db);
 	dropped_free(&v->dropped);
 	hook_queue_free(&v->hook);
@@ -175,7 +175,7 @@ enum err values_open(struct member *me, bool persistent, bool used,
 		return e;
 	}
 	me->values = v;
-	me->view_values = values_view;
+	me->view_values = values_fill_view;
 	return ERR_OK;
 }
 
@@ -196,7 +196,7 @@ void values_close(struct member *me)
 void values_tell(struct values *v, struct figures *f)
 {
 	char trouble[sizeof v->trouble];
-	bool up = !disk_trouble(v, trouble) && v->persistent;
+	bool up = !disk_get_error(v, trouble) && v->persistent;
 	struct value_outlook o = values_outlook(v);
 	const struct hook_queue *hook = values_lock_hook(v);
 	const struct value_table *t = hook->table;
@@ -226,7 +226,7 @@ void values_tell(struct values *v, struct figures *f)
 
 	values_unlock_hook(v);
 	figures_add(f, all);
-	content_tell(v->me->content, f);
+	content_add_metrics(v->me->content, f);
 	figures_text(f, "values_file",
 		     up              ? "ok"
 		     : v->persistent ? trouble

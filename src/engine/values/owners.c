@@ -70,7 +70,7 @@ static const struct owner *find_owner_of_key(const struct member *me,
 	if (!o->read)
 		read_owners(me, o);
 	for (size_t i = 0; i < o->n; i++)
-		if (owner_has(&o->v[i].name, key))
+		if (owner_owns_key(&o->v[i].name, key))
 			return &o->v[i];
 	*refusal = value_failure(
 		VALUE_REFUSED, "%sonly its owner may change %.*s; %s", outcome,
@@ -113,7 +113,8 @@ struct value_result values_check_owners(const struct member *me,
 	return result;
 }
 
-struct value_result owners_seal(const struct member *me, struct buf *records)
+struct value_result owners_sign_records(const struct member *me,
+					struct buf *records)
 {
 	struct value_result result = { VALUE_OK };
 	struct bytes rest = bytes_of(records);
@@ -130,7 +131,7 @@ struct value_result owners_seal(const struct member *me, struct buf *records)
 
 		buf_add(&sealed, r.encoded.at, r.encoded.n);
 		if (owner != NULL)
-			owner_seal(owner, &r, &sealed);
+			owner_sign_record(owner, &r, &sealed);
 	}
 	wipe_owner_secrets(&o);
 	buf_free(records);

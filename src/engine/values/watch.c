@@ -73,7 +73,7 @@ void values_notify(void *values)
 	wake_watches(v, v->table, v->refused != v->table->refused);
 	v->refused = v->table->refused;
 	if (v->file_serial != v->table->file_serial && v->me->content != NULL)
-		content_wake(v->me->content);
+		content_wake_scheduler(v->me->content);
 	v->file_serial = v->table->file_serial;
 }
 

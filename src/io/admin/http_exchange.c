@@ -281,7 +281,8 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 	x->request.body_limit = http_body_limit(x->pages, &x->request);
 }
 
-void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n)
+void http_exchange_append_body(struct http_exchange *x, const char *piece,
+			       size_t n)
 {
 	size_t room = x->request.body_limit - x->upload.len;
 

@@ -45,7 +45,8 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 			 const char *path);
 /* Appends a piece of the request's body. Bytes beyond the limit are counted,
  * but not stored. */
-void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n);
+void http_exchange_append_body(struct http_exchange *x, const char *piece,
+			       size_t n);
 /* Routes the complete request, and queues its answer. If a task is to complete
  * the answer later, suspends the connection instead. */
 enum MHD_Result http_exchange_answer(struct http_exchange *x);

@@ -119,7 +119,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	if (*state == NULL)
 		http_exchange_begin(&c->exchange, method, path);
 	else if (*piece_size > 0)
-		http_exchange_upload(&c->exchange, piece, *piece_size);
+		http_exchange_append_body(&c->exchange, piece, *piece_size);
 	else
 		return answer_request(ctx, c);
 	*state = c;

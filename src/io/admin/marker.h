@@ -39,6 +39,7 @@ bool marker_write(const struct profile *o, const struct config *c);
 bool marker_await(const struct profile *o, int64_t began_ms);
 /* Reads all marker files, and returns which settings of `c` belong to a
  * daemon. */
-struct reserved marker_check(const struct profile *o, const struct config *c);
+struct reserved marker_find_reserved(const struct profile *o,
+				     const struct config *c);
 
 #endif

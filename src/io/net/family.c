@@ -21,7 +21,7 @@ struct addr family_test(const char *host, const struct addr *slow, int fd,
 {
 	struct addr v[SOCK_RESOLVE_MAX];
 	size_t n = lookup_last(host, slow->port, v), winner = n, failed = 0;
-	size_t same = addresses_part(v, n, slow->family);
+	size_t same = addresses_move_family_first(v, n, slow->family);
 	int64_t lead_ms = clock_ms() + FAMILY_LEAD_MS;
 	struct pollfd first = { .fd = fd, .events = POLLOUT };
 	bool ended[SOCK_RESOLVE_MAX] = { false };

@@ -62,7 +62,7 @@ bool lookup_restart(const char *host);
 /* Returns the result of the latest look-up, or ERR_TIMEOUT if none has ended
  * since lookup_restart. If all addresses have changed, returns ERR_MISLED until
  * a seed has authenticated at a new one. */
-enum err lookup_result(const char *host);
+enum err lookup_latest_result(const char *host);
 /* Repeats an overdue look-up in a child process, which saves the answer on
  * disk. A short-lived command calls this as it exits; otherwise it would never
  * cache the answer of a slow name server. */
@@ -80,7 +80,7 @@ void lookup_confirm(const char *host, const struct addr *who, bool switched);
 /* Returns whether `host` has moved away from `a`: the address is neither in the
  * latest answer, nor in the one confirmed by lookup_confirm. Starts no
  * look-up. */
-bool lookup_is_retired(const char *host, const struct addr *a);
+bool lookup_is_former_address(const char *host, const struct addr *a);
 /* Records that no seed answered at `who`, with error `e`. If the name's
  * addresses are new and unconfirmed, look-ups then fall back to the former
  * ones, and report ERR_MISLED. That lasts a minute, or until these have failed
@@ -91,9 +91,9 @@ bool lookup_blame(const char *host, const struct addr *who, enum err e,
 		  size_t seeds);
 /* Returns the address family in which to contact a name's seeds, or ADDR_NONE
  * if none has worked yet. */
-int lookup_family(const char *host);
+int lookup_preferred_family(const char *host);
 /* Loads a name's cached addresses from disk now, for example before the process
  * drops its privileges. */
-void lookup_recall(const char *host);
+void lookup_load_cache(const char *host);
 
 #endif

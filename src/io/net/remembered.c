@@ -41,7 +41,7 @@ void remembered_use(const struct config *c)
 	remembered_use_folder(c->seed.state_dir);
 }
 
-bool addresses_have(const struct addresses *a, const struct addr *host)
+bool addresses_contain(const struct addresses *a, const struct addr *host)
 {
 	for (size_t i = 0; i < a->n; i++)
 		if (addr_same_host(&a->v[i], host))
@@ -49,7 +49,7 @@ bool addresses_have(const struct addresses *a, const struct addr *host)
 	return false;
 }
 
-size_t addresses_part(struct addr *v, size_t n, int family)
+size_t addresses_move_family_first(struct addr *v, size_t n, int family)
 {
 	size_t same = 0;
 
@@ -63,7 +63,7 @@ size_t addresses_part(struct addr *v, size_t n, int family)
 	return same;
 }
 
-struct hostport_text remembered_proven(const char *host)
+struct hostport_text remembered_proven_name(const char *host)
 {
 	struct hostport_text name;
 
@@ -115,7 +115,7 @@ static struct addresses read_cache_file(const char *folder, const char *host,
 	return parse_cache_file(text);
 }
 
-struct addresses remembered_read(const char *host)
+struct addresses remembered_load_addresses(const char *host)
 {
 	struct addresses newest = { 0 };
 	time_t changed = 0;
@@ -135,12 +135,13 @@ struct addresses remembered_read(const char *host)
 bool addresses_are_same(const struct addresses *a, const struct addresses *b)
 {
 	for (size_t i = 0; i < b->n; i++)
-		if (!addresses_have(a, &b->v[i]))
+		if (!addresses_contain(a, &b->v[i]))
 			return false;
 	return a->n == b->n && a->v[0].family == b->v[0].family;
 }
 
-void remembered_write(const char *host, const struct addresses *a, bool fresh)
+void remembered_save_addresses(const char *host, const struct addresses *a,
+			       bool fresh)
 {
 	char path[PATH_MAX], line[ADDR_TEXT_MAX];
 	struct buf text = { 0 };

@@ -19,21 +19,22 @@ void remembered_use_folder(const char *path);
 void remembered_use(const struct config *c);
 /* Returns the host's addresses from the newest cache file. Ignores files that
  * an untrusted user could have written. */
-struct addresses remembered_read(const char *host);
+struct addresses remembered_load_addresses(const char *host);
 /* Saves the addresses in each cache directory that this user owns; root must
  * also own its whole path. An existing entry is replaced only if the addresses
  * are `fresh` from the name server. */
-void remembered_write(const char *host, const struct addresses *a, bool fresh);
+void remembered_save_addresses(const char *host, const struct addresses *a,
+			       bool fresh);
 /* Returns "HOST@seed", the cache name for the host's last DNS answer that led
  * to a seed. */
-struct hostport_text remembered_proven(const char *host);
+struct hostport_text remembered_proven_name(const char *host);
 
-bool addresses_have(const struct addresses *a, const struct addr *host);
+bool addresses_contain(const struct addresses *a, const struct addr *host);
 /* Returns whether both lists hold the same IP addresses, and begin with the
  * same family. The order is otherwise ignored, because name servers vary it. */
 bool addresses_are_same(const struct addresses *a, const struct addresses *b);
 /* Moves the addresses of `family` to the front of `v`, and returns their
  * number. */
-size_t addresses_part(struct addr *v, size_t n, int family);
+size_t addresses_move_family_first(struct addr *v, size_t n, int family);
 
 #endif

@@ -32,7 +32,7 @@ const struct addr *translated_address(const struct addr *v, size_t n)
 	return missing ? a : NULL;
 }
 
-bool translated_leads_here(const struct addr *a)
+bool translated_reaches_this_host(const struct addr *a)
 {
 	struct addr any = { .family = a->family, .port = a->port }, other;
 	int64_t end_ms = clock_ms() + PROBE_MS;

@@ -14,7 +14,7 @@
 const struct addr *translated_address(const struct addr *v, size_t n);
 /* Returns whether a connection to `a` arrives at this machine. The port must be
  * free. Blocks for up to half a second. */
-bool translated_leads_here(const struct addr *a);
+bool translated_reaches_this_host(const struct addr *a);
 /* Announces to local programs that the seed runs on this machine, until the
  * returned socket is passed to sock_close. Returns -1 on error. */
 int translated_mark(const struct config_seed *seed);

@@ -111,8 +111,9 @@ bool dropins_apply(const struct dropins *d, struct config *c, struct buf *why)
 	return true;
 }
 
-struct file_line dropins_find(const struct dropins *d, const char *file,
-			      const struct buf *text, const char *setting)
+struct file_line dropins_find_setting(const struct dropins *d, const char *file,
+				      const struct buf *text,
+				      const char *setting)
 {
 	for (size_t i = d->count;; i--) {
 		const struct buf *t = i > 0 ? &d->texts[i - 1] : text;
@@ -139,7 +140,7 @@ static uint64_t file_fingerprint(const char *file, const char *name)
 
 /* Uses stat and opens no drop-in file, because root calls this before it has
  * checked who owns them. */
-int64_t dropins_stamp(const char *file)
+int64_t dropins_fingerprint(const char *file)
 {
 	uint64_t stamp = file_fingerprint(file, "");
 	char folder[PATH_MAX];

@@ -31,11 +31,12 @@ bool dropins_read(struct dropins *d, const char *file, struct buf *why);
 bool dropins_apply(const struct dropins *d, struct config *c, struct buf *why);
 /* Finds the last line that sets `setting` ("section.key") in the drop-ins, or
  * else in `text`, the content of the main file. */
-struct file_line dropins_find(const struct dropins *d, const char *file,
-			      const struct buf *text, const char *setting);
+struct file_line dropins_find_setting(const struct dropins *d, const char *file,
+				      const struct buf *text,
+				      const char *setting);
 /* Returns a fingerprint that changes when the drop-in directory or one of its
  * files changes. */
-int64_t dropins_stamp(const char *file);
+int64_t dropins_fingerprint(const char *file);
 void dropins_free(struct dropins *d);
 
 #endif

@@ -247,7 +247,7 @@ static const char *private_directory_error(int fd, const char *path)
 	if (st.st_uid == geteuid() || realpath(path, real) == NULL)
 		*real = '\0';
 	errno = error;
-	return modes_directory_fault(&st, modes_judged(&st), real, geteuid(),
+	return modes_why_not_private(&st, modes_judged(&st), real, geteuid(),
 				     getegid());
 }
 

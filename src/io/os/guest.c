@@ -4,7 +4,7 @@
 
 static atomic_bool guest;
 
-void guest_begin(void)
+void guest_enter_library_mode(void)
 {
 	atomic_store(&guest, true);
 }

@@ -8,7 +8,7 @@
 
 /* Records, for the rest of the process's life, that this code runs as a library
  * in another program. */
-void guest_begin(void);
+void guest_enter_library_mode(void);
 bool is_guest(void);
 
 #endif

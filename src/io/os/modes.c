@@ -47,7 +47,7 @@ static bool is_shared_directory(const struct stat *st, const char *path)
 	       (st->st_uid == 0 && (st->st_mode & 025) == 025);
 }
 
-const char *modes_directory_fault(const struct stat *st, mode_t mode,
+const char *modes_why_not_private(const struct stat *st, mode_t mode,
 				  const char *path, uid_t user, gid_t group)
 {
 	if (st->st_uid != user)

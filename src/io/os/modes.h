@@ -15,7 +15,7 @@ mode_t modes_without_fs_group(const struct stat *st);
 mode_t modes_judged(const struct stat *st);
 /* Returns why the directory is not private to the user, with advice; or NULL.
  * `mode` is from modes_judged, and `path` is canonical or empty. Pure. */
-const char *modes_directory_fault(const struct stat *st, mode_t mode,
+const char *modes_why_not_private(const struct stat *st, mode_t mode,
 				  const char *path, uid_t user, gid_t group);
 
 #endif

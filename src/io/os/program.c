@@ -19,7 +19,7 @@
 
 static const char missing[] = "does not exist";
 
-struct launcher launcher_self(void)
+struct launcher launcher_for_this_process(void)
 {
 	const char *path = getenv("PATH");
 

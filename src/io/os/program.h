@@ -17,7 +17,7 @@ struct launcher {
 };
 
 /* Returns a launcher with this process's PATH, working directory and user. */
-struct launcher launcher_self(void);
+struct launcher launcher_for_this_process(void);
 
 /* Returns false only if the program certainly cannot start, and then appends
  * its escaped name and the reason to *why. */

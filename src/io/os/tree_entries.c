@@ -90,13 +90,13 @@ static int erase_entries(int folder)
 	 * one. */
 	(void)fchmod(folder, 0755);
 	for (size_t i = 0; tree_name_at(&names, i) != NULL; i++)
-		if (!tree_erase(folder, tree_name_at(&names, i)))
+		if (!tree_remove_recursive(folder, tree_name_at(&names, i)))
 			error = errno;
 	tree_list_free(&names);
 	return error;
 }
 
-bool tree_erase(int folder, const char *name)
+bool tree_remove_recursive(int folder, const char *name)
 {
 	int fd, error;
 

@@ -22,6 +22,6 @@ const char *tree_name_at(const struct buf *names, size_t i);
 /* Removes an entry recursively, like rm -rf, but enters no mount point. A
  * missing entry is no error. After a failure, it still removes all that it
  * can. */
-bool tree_erase(int folder, const char *name);
+bool tree_remove_recursive(int folder, const char *name);
 
 #endif

@@ -24,7 +24,7 @@ static void update_best_match(struct nearest *best, const char *name,
 		char word[32];
 
 		snprintf(word, sizeof word, "%.*s", (int)n, spellings);
-		edits = near_edits(best->typed, word);
+		edits = near_edit_distance(best->typed, word);
 		if (edits < best->edits) {
 			best->edits = edits;
 			best->name = name;
@@ -45,14 +45,14 @@ static bool is_negated_option(const char *name)
 static const char *nearest_option(const struct reading *r, const char *typed)
 {
 	struct nearest best = { typed, NULL, SIZE_MAX }, other = best;
-	uint64_t offered = task_offers(r);
+	uint64_t offered = task_suggested_options(r);
 
 	for (size_t i = 0; i < ROWS; i++) {
 		const struct row *row = &option_rows[i];
 
 		if (is_negated_option(typed + 2) !=
 			    is_negated_option(row->name) &&
-		    near_edits(typed, row->name) > 1)
+		    near_edit_distance(typed, row->name) > 1)
 			continue;
 		update_best_match((offered & OPTION_BIT(i)) != 0 ? &best
 								 : &other,

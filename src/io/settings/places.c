@@ -8,8 +8,8 @@
 
 #define DIRECTORY "seedpeer"
 
-bool places_variable(char *const *envp, const char *name, char *out,
-		     size_t size)
+bool places_path_from_env(char *const *envp, const char *name, char *out,
+			  size_t size)
 {
 	size_t n = strlen(name);
 
@@ -45,21 +45,21 @@ static bool append_to_path(char *path, size_t size, const char *more)
 static bool get_user_directory(char *const *envp, const char *variable,
 			       const char *below_home, char *out, size_t size)
 {
-	return places_variable(envp, variable, out, size) ||
-	       (places_variable(envp, "HOME=", out, size) &&
+	return places_path_from_env(envp, variable, out, size) ||
+	       (places_path_from_env(envp, "HOME=", out, size) &&
 		strcmp(out, "/") != 0 && append_to_path(out, size, below_home));
 }
 
-bool places_config(char *const *envp, char *out, size_t size)
+bool places_user_config_path(char *const *envp, char *out, size_t size)
 {
 	return get_user_directory(envp, "XDG_CONFIG_HOME=", "/.config", out,
 				  size) &&
 	       append_to_path(out, size, "/" DIRECTORY "/config.ini");
 }
 
-void places_state(char *const *envp, char *out, size_t size)
+void places_state_directory(char *const *envp, char *out, size_t size)
 {
-	if (places_variable(envp, "STATE_DIRECTORY=", out, size) ||
+	if (places_path_from_env(envp, "STATE_DIRECTORY=", out, size) ||
 	    (get_user_directory(envp, "XDG_STATE_HOME=", "/.local/state", out,
 				size) &&
 	     append_to_path(out, size, "/" DIRECTORY)))
@@ -67,7 +67,7 @@ void places_state(char *const *envp, char *out, size_t size)
 	snprintf(out, size, "/var/lib/" DIRECTORY);
 }
 
-bool places_is_here(const char *file)
+bool places_is_in_cwd(const char *file)
 {
 	const char *slash = strrchr(file, '/');
 	struct stat its, here;

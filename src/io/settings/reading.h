@@ -102,7 +102,7 @@ const struct task *task_named(const char *word);
 void task_choose(struct reading *r, const struct task *t);
 /* Returns a mask of the options to offer in suggestions and shell
  * completion. */
-uint64_t task_offers(const struct reading *r);
+uint64_t task_suggested_options(const struct reading *r);
 /* Checks the options and operands against the task, and fills in the rest of
  * r->o. */
 int task_check(struct reading *r);

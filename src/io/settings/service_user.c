@@ -63,7 +63,7 @@ static bool uses_credentials(void)
 	return units_have_matching_line("LoadCredential*");
 }
 
-bool service_changes_lookup(void)
+bool service_overrides_path_or_cwd(void)
 {
 	return units_have_matching_line("PATH=*") ||
 	       units_have_matching_line("Environment*[=\" ]PATH=*") ||

@@ -28,6 +28,6 @@ int service_user_become(void);
 bool service_user_is_current(void);
 /* Returns whether the service has its own PATH or working directory. Any
  * thread. */
-bool service_changes_lookup(void);
+bool service_overrides_path_or_cwd(void);
 
 #endif

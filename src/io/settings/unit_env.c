@@ -70,7 +70,7 @@ char **unit_env_parse(char *text, char *const *others)
 	return all;
 }
 
-bool unit_env_has_stray(char *const *envp)
+bool unit_env_has_malformed_name(char *const *envp)
 {
 	for (; *envp != NULL; envp++) {
 		const char *at = strstr(*envp, "SEEDPEER_");

@@ -11,6 +11,6 @@
 char **unit_env_parse(char *text, char *const *others);
 /* Returns whether a variable's name has stray text before SEEDPEER_, such as
  * "export ", which makes systemd ignore it. */
-bool unit_env_has_stray(char *const *envp);
+bool unit_env_has_malformed_name(char *const *envp);
 
 #endif

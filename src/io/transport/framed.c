@@ -26,7 +26,7 @@ void framed_close(struct framed *f)
 	buf_free(&f->out);
 }
 
-bool framed_fill(struct framed *f)
+bool framed_read_available(struct framed *f)
 {
 	size_t got;
 	enum err e = inbox_fill(&f->inbox, f->fd, 0, &got);
@@ -54,7 +54,7 @@ enum err framed_next(struct framed *f, struct frame *out, const char **why)
 	return e;
 }
 
-void framed_put_back(struct framed *f, const struct frame *last)
+void framed_unread_frame(struct framed *f, const struct frame *last)
 {
 	f->inbox.start -= FRAME_HEAD_BYTES + last->head.body_bytes;
 }
@@ -93,7 +93,7 @@ void framed_send(struct framed *f, const struct slice *v, size_t n)
 	}
 }
 
-void framed_say(struct framed *f, const struct message *m)
+void framed_send_message(struct framed *f, const struct message *m)
 {
 	struct batch *b = NULL;
 	struct slice all;
@@ -121,7 +121,7 @@ void framed_flush(struct framed *f)
 		buf_free(&f->out);
 }
 
-bool framed_is_clear(const struct framed *f)
+bool framed_is_writable(const struct framed *f)
 {
 	struct pollfd ready = { .fd = f->fd, .events = POLLOUT };
 

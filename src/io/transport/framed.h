@@ -20,7 +20,8 @@ struct framed {
 	bool deaf; /* the other side has closed; output is dropped */
 };
 
-/* A frame that was read. Its bytes stay valid until the next framed_fill. */
+/* A frame that was read. Its bytes stay valid until the next
+ * framed_read_available. */
 struct frame {
 	struct frame_head head;
 	const uint8_t *bytes; /* the raw frame, beginning with its header */
@@ -32,20 +33,20 @@ void framed_open(struct framed *f, int fd);
 void framed_close(struct framed *f); /* also sets f->fd to -1 */
 
 /* Reads the available bytes. Returns false if the connection has ended. */
-bool framed_fill(struct framed *f);
+bool framed_read_available(struct framed *f);
 /* Decodes the next frame, and skips unknown types. ERR_NOT_FOUND: more bytes
  * are needed; any other error is final, with a reason in *why. */
 enum err MUST_CHECK framed_next(struct framed *f, struct frame *out,
 				const char **why);
 /* Un-reads the last frame, so that framed_next returns it again. */
-void framed_put_back(struct framed *f, const struct frame *last);
+void framed_unread_frame(struct framed *f, const struct frame *last);
 
-/* framed_say and framed_send write what the socket accepts at once, and buffer
- * the rest for framed_flush. */
-void framed_say(struct framed *f, const struct message *m);
+/* framed_send_message and framed_send write what the socket accepts at once,
+ * and buffer the rest for framed_flush. */
+void framed_send_message(struct framed *f, const struct message *m);
 void framed_send(struct framed *f, const struct slice *v, size_t n);
 void framed_flush(struct framed *f);
 /* Returns whether a short frame could be written at once. */
-bool framed_is_clear(const struct framed *f);
+bool framed_is_writable(const struct framed *f);
 
 #endif

@@ -38,7 +38,8 @@ static enum rank seed_priority(const struct relay_seed *s, int64_t now_ms)
 	return now_ms < s->avoid_ms ? RANK_FAILED : RANK_GOOD;
 }
 
-size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX])
+size_t relays_list_by_priority(struct relays *r,
+			       struct relay_seed out[RELAY_SEEDS_MAX])
 {
 	int64_t now_ms = clock_ms();
 	uint16_t first;
@@ -54,8 +55,8 @@ size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX])
 	return n;
 }
 
-void relays_note(struct relays *r, const struct config_seed *seed,
-		 int64_t rtt_ms)
+void relays_record_rtt(struct relays *r, const struct config_seed *seed,
+		       int64_t rtt_ms)
 {
 	mutex_lock(&r->mu);
 	for (struct relay_seed *s = r->v; s < r->v + r->n; s++) {
@@ -96,7 +97,7 @@ struct lan_routes relays_lan(struct relays *r)
 	return lan;
 }
 
-bool relays_is_home(struct relays *r, const struct addr *a)
+bool relays_is_own_address(struct relays *r, const struct addr *a)
 {
 	struct addr home;
 

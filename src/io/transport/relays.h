@@ -42,14 +42,15 @@ struct relays {
 void relays_configure(struct relays *r, const struct config *c,
 		      const struct addr *own);
 /* Copies the seeds in the order in which to try them. Returns how many. */
-size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX]);
+size_t relays_list_by_priority(struct relays *r,
+			       struct relay_seed out[RELAY_SEEDS_MAX]);
 /* Returns whether `a` is the relayed address derived from this machine's name,
  * with any port. */
-bool relays_is_home(struct relays *r, const struct addr *a);
+bool relays_is_own_address(struct relays *r, const struct addr *a);
 /* Records the round-trip time to a seed. Pass -1 if the seed has not
  * answered. */
-void relays_note(struct relays *r, const struct config_seed *seed,
-		 int64_t rtt_ms);
+void relays_record_rtt(struct relays *r, const struct config_seed *seed,
+		       int64_t rtt_ms);
 /* Adds or replaces a member's LAN address. This function and relays_lan accept
  * NULL for `r`. */
 void relays_note_lan(struct relays *r, struct lan_route route);

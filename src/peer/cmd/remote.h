@@ -15,8 +15,8 @@ int remote_inspect(const struct options *o, const struct given *given);
 int remote_forget(const struct options *o);
 /* Runs --query, --confirm or --applied through the daemon. *lines, which must
  * be empty, gets the output, and *summary the text for stderr. */
-int remote_ask(const struct options *o, const struct request *q,
-	       struct buf *lines, struct buf *summary);
+int remote_ask_members(const struct options *o, const struct request *q,
+		       struct buf *lines, struct buf *summary);
 
 #define REMOTE_TOO_OLD "the local daemon is too old for this request"
 

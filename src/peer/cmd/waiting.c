@@ -27,14 +27,15 @@ void waiting_add_command(struct buf *b, const struct options *o)
 	}
 }
 
-void waiting_announce(const void *ctx)
+void waiting_print_notice(const void *ctx)
 {
 	const struct options *o = ctx;
 	const char *program = o->invocation.argv[0], *path = o->config_path;
 	struct profile profile = options_profile(o);
 	struct buf how = { 0 }, shown = { 0 };
 
-	if (!isatty(STDERR_FILENO) && marker_check(&profile, &o->config).marked)
+	if (!isatty(STDERR_FILENO) &&
+	    marker_find_reserved(&profile, &o->config).marked)
 		return;
 	if (places_is_system(path))
 		buf_fmt(&how, "sudo systemctl start %s@any",

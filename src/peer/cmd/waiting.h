@@ -8,7 +8,7 @@
  * one. Stays silent if stderr is no terminal and a daemon has run here before,
  * because that may just be restarting. A callback for value_client_on_wait;
  * `ctx` is the struct options. */
-void waiting_announce(const void *ctx);
+void waiting_print_notice(const void *ctx);
 /* Appends a shell-quoted command line with this program, its configuration file
  * and its --set options. */
 void waiting_add_command(struct buf *b, const struct options *o);

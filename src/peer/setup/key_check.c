@@ -93,7 +93,7 @@ static bool is_key_revoked(const struct plan *p, const struct member_key *key)
 	buf_str(&path, NOTICE_FILE);
 	if (files_read_path(buf_said(&path), NOTICE_MAX, &text) == ERR_OK &&
 	    notice_head_parse(buf_said(&text), &h))
-		found = notice_head_find(&h, &pass.id);
+		found = notice_head_find_pass(&h, &pass.id);
 	revoked = found != NULL && found != &h.passes[h.pass_count - 1];
 	notice_head_free(&h);
 	buf_free(&path);
@@ -108,7 +108,7 @@ static bool is_key_in_use(struct votes v)
 	return v.accepted > 0 && v.accepted >= v.refused;
 }
 
-enum key_verdict key_judge(const struct key_facts *f)
+enum key_verdict key_decide_verdict(const struct key_facts *f)
 {
 	if (f->revoked || (f->file.refused > 0 && f->file.accepted == 0))
 		return KEY_OUTDATED;
@@ -134,7 +134,7 @@ bool key_check(struct plan *p)
 		f.file = try_key_on_seeds(p, &p->config, key, SLOW_CONNECT_MS);
 	if (f.replaces && f.file.accepted > 0)
 		f.own = try_key_on_seeds(p, &p->before, own, SLOW_CONNECT_MS);
-	verdict = key_judge(&f);
+	verdict = key_decide_verdict(&f);
 	if (verdict == KEY_OUTDATED)
 		buf_fmt(&p->why,
 			"the join file is outdated: the network no longer "

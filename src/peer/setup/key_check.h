@@ -24,7 +24,7 @@ enum key_verdict { KEY_FITS, KEY_REPLACES, KEY_OUTDATED, KEY_DIFFERS };
 
 /* Decides whether the join file's key fits this machine, should replace its
  * key, is outdated, or conflicts with its key. */
-enum key_verdict key_judge(const struct key_facts *f);
+enum key_verdict key_decide_verdict(const struct key_facts *f);
 /* Tries the join file's key on the seeds, and plans to install it if this
  * machine's key is outdated. Returns false if the key cannot be used. */
 bool key_check(struct plan *p);

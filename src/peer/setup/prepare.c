@@ -51,7 +51,7 @@ static bool choose_paths(struct plan *p)
 	int n;
 
 	if (given == NULL) {
-		if (!places_config(environ, path, PATH_MAX))
+		if (!places_user_config_path(environ, path, PATH_MAX))
 			return fail_with_reason(p, "HOME",
 						"not set; use -c FILE");
 	} else if (*given != '/' && getcwd(cwd, sizeof cwd) == NULL) {
@@ -196,7 +196,7 @@ static bool replace_seeds(struct plan *p)
 	static struct config wanted;
 
 	wanted = p->config;
-	seed_lines_name(&p->before, &wanted);
+	seed_lines_assign_names(&p->before, &wanted);
 	seed_lines_replace(&p->old_text, &p->before, &wanted, &p->config_text);
 	if (!parse_config(p, &p->config_text, &p->config) ||
 	    !apply_and_check_dropins(p, &wanted))
@@ -234,8 +234,8 @@ static bool check_existing_config(struct plan *p)
 	if (!list_has_all(old.peer.about.tags, p->options->tags))
 		return fail_with_reason(
 			p,
-			dropins_find(&p->dropins, path, &p->old_text,
-				     "peer.tags")
+			dropins_find_setting(&p->dropins, path, &p->old_text,
+					     "peer.tags")
 				.path,
 			"already configured without these tags; edit "
 			"[peer] tags there, and restart the daemon");
@@ -349,7 +349,7 @@ static void choose_state_dir(const struct plan *p, char state[PATH_MAX])
 	struct hash hash = hash_of(p->config_path, strlen(p->config_path));
 	size_t n;
 
-	places_state(environ, state, PATH_MAX);
+	places_state_directory(environ, state, PATH_MAX);
 	n = strlen(state);
 	if (p->options->config_path != NULL)
 		snprintf(state + n, PATH_MAX - n, "/%.8s", hash_text(hash).s);
@@ -395,7 +395,7 @@ bool prepare_plan(struct plan *p)
 {
 	return choose_paths(p) && read_seeds_and_keys(p) &&
 	       check_existing_config(p) && load_or_generate_key(p) &&
-	       check_join_file(p) && hosts_plan(p) &&
+	       check_join_file(p) && hosts_resolve_and_check(p) &&
 	       (p->options->join == NULL || key_check(p)) &&
 	       (!p->new_config || format_config(p));
 }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-void seed_lines_name(const struct config *old, struct config *wanted)
+void seed_lines_assign_names(const struct config *old, struct config *wanted)
 {
 	for (size_t i = 0; i < wanted->seed_count; i++) {
 		struct config_seed *s = &wanted->seeds[i];

@@ -41,7 +41,7 @@ static void format_unit_name(const struct plan *p, const char *program,
 		 program, instance);
 }
 
-bool services_find(struct plan *p)
+bool services_detect_systemd(struct plan *p)
 {
 	ssize_t n = readlink("/proc/self/exe", p->stem, sizeof p->stem - 1);
 	const struct passwd *user;
@@ -171,7 +171,8 @@ static bool start_peers(struct plan *p)
 	return ok;
 }
 
-bool services_has(const struct plan *p, const struct config_seed *seed)
+bool services_is_seed_enabled(const struct plan *p,
+			      const struct config_seed *seed)
 {
 	char path[sizeof SERVICE_ENABLED + UNIT_MAX];
 	char unit[UNIT_MAX];
@@ -194,7 +195,7 @@ bool services_stop_dropped(struct plan *p)
 
 		format_unit_name(p, "seed", s->name, unit);
 		if (config_has_seed(&p->config, s) ||
-		    (!p->dropped[i] && !services_has(p, s)))
+		    (!p->dropped[i] && !services_is_seed_enabled(p, s)))
 			continue;
 		if (!run_program((char *[]){ "systemctl", "--quiet", "disable",
 					     "--now", unit, NULL })) {

@@ -6,9 +6,10 @@
 
 /* Sets p->system, which selects a setup with systemd services. Fails if that
  * needs a unit or user that is not installed. */
-bool services_find(struct plan *p);
+bool services_detect_systemd(struct plan *p);
 /* Returns whether the seed's systemd unit is enabled. */
-bool services_has(const struct plan *p, const struct config_seed *seed);
+bool services_is_seed_enabled(const struct plan *p,
+			      const struct config_seed *seed);
 /* Stops and disables the units of the seeds that --update removes. */
 bool services_stop_dropped(struct plan *p);
 /* Enables and starts the systemd units, restarts or reloads those whose files

@@ -17,8 +17,8 @@ enum idle_verdict {
 };
 
 /* Decides what to do when the idle timeout has expired. Has no side effects. */
-enum idle_verdict idle_judge(bool linked, bool heard, bool fetching,
-			     bool stalled, bool counts);
+enum idle_verdict idle_decide_timeout(bool linked, bool heard, bool fetching,
+				      bool stalled, bool counts);
 /* Returns the milliseconds until the timeout, or -1 for none, as for poll. */
 int idle_wait(const struct peer *p);
 /* If the idle timeout has expired, extends it or ends the peer with the

@@ -110,7 +110,7 @@ static bool next_field(struct span *s, unsigned number, struct span *field)
 }
 
 /* Passes on the value of each key-value pair in the fields with that number. */
-static int give(struct span s, unsigned number, value_taker *take)
+static int give(struct span s, unsigned number, value_callback *take)
 {
 	struct span pair, value;
 	int count = 0;
@@ -258,7 +258,7 @@ static void begin_request(struct buffer *request, const char *key)
 /* Reads the keys from `key` up to `end`, or `key` alone if `end` is empty.
  * Returns how many. */
 static int range(struct connection *c, const char *key, const char *end,
-		 value_taker *take)
+		 value_callback *take)
 {
 	static const unsigned char serializable[] = { RANGE_SERIALIZABLE << 3,
 						      1 };
@@ -286,13 +286,13 @@ void store_put(const char *key, const void *data, size_t size)
 	call(&server, "/etcdserverpb.KV/Put", &request);
 }
 
-void store_get(const char *key, value_taker *take)
+void store_get(const char *key, value_callback *take)
 {
 	if (range(&server, key, "", take) != 1)
 		errx(1, "%s has no value", key);
 }
 
-void store_list(const char *parent, value_taker *take)
+void store_list(const char *parent, value_callback *take)
 {
 	char first[64], end[64];
 
@@ -301,7 +301,7 @@ void store_list(const char *parent, value_taker *take)
 	range(&server, first, end, take);
 }
 
-void store_follow(const char *setting, const char *key, value_taker *take)
+void store_follow(const char *setting, const char *key, value_callback *take)
 {
 	static const unsigned char from_first_revision[] = { WATCH_START << 3,
 							     1 };

@@ -33,7 +33,7 @@ static kvStore *open_bucket(const char *url)
 	return opened;
 }
 
-static void give(kvEntry *entry, value_taker *take)
+static void give(kvEntry *entry, value_callback *take)
 {
 	take(kvEntry_Value(entry), (size_t)kvEntry_ValueLen(entry));
 	kvEntry_Destroy(entry);
@@ -49,7 +49,7 @@ void store_put(const char *key, const void *data, size_t size)
 	check(kvStore_Put(NULL, bucket, key, data, (int)size));
 }
 
-void store_get(const char *key, value_taker *take)
+void store_get(const char *key, value_callback *take)
 {
 	kvEntry *entry;
 
@@ -57,7 +57,7 @@ void store_get(const char *key, value_taker *take)
 	give(entry, take);
 }
 
-void store_list(const char *parent, value_taker *take)
+void store_list(const char *parent, value_callback *take)
 {
 	char pattern[64];
 	kvWatcher *watcher;
@@ -74,7 +74,7 @@ void store_list(const char *parent, value_taker *take)
 	kvWatcher_Destroy(watcher);
 }
 
-void store_follow(const char *setting, const char *key, value_taker *take)
+void store_follow(const char *setting, const char *key, value_callback *take)
 {
 	kvWatcher *watcher;
 	kvEntry *entry;

@@ -36,7 +36,7 @@ void store_put(const char *key, const void *data, size_t size)
 	check(seedpeer_put(peer, key, data, size));
 }
 
-void store_get(const char *key, value_taker *take)
+void store_get(const char *key, value_callback *take)
 {
 	struct seedpeer_value *value;
 
@@ -47,10 +47,10 @@ void store_get(const char *key, value_taker *take)
 
 static void give(void *take, const struct seedpeer_value *value)
 {
-	(*(value_taker **)take)(value->data, value->size);
+	(*(value_callback **)take)(value->data, value->size);
 }
 
-void store_list(const char *parent, value_taker *take)
+void store_list(const char *parent, value_callback *take)
 {
 	char pattern[64];
 
@@ -58,7 +58,7 @@ void store_list(const char *parent, value_taker *take)
 	check(seedpeer_list(peer, pattern, give, (void *)&take));
 }
 
-void store_follow(const char *setting, const char *key, value_taker *take)
+void store_follow(const char *setting, const char *key, value_callback *take)
 {
 	seedpeer *follower = start(setting);
 	const struct seedpeer_event *event;

@@ -37,8 +37,9 @@ TEST(patterns_match_whole_words)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
-		if (topic_passes(rows[i].filter, rows[i].topic,
-				 strlen(rows[i].topic)) != rows[i].passes)
+		if (topic_matches_filter(rows[i].filter, rows[i].topic,
+					 strlen(rows[i].topic)) !=
+		    rows[i].passes)
 			fail_msg("'%s' and '%s'", rows[i].filter,
 				 rows[i].topic);
 }

@@ -43,7 +43,7 @@ TEST(a_copy_is_volatile_and_announced_on_every_link)
 		batch_release(copy.v.batch);
 		assert_int_equal(dated_to(f, 0), seq);
 		assert_int_equal(dated_to(f, 1), seq);
-		assert_true(node_is_volatile(f->node, &run, seq));
+		assert_true(node_would_lose_on_crash(f->node, &run, seq));
 	}
 	fixture_free(f);
 }
@@ -72,13 +72,13 @@ TEST(an_own_message_is_volatile_until_a_commit_or_a_neighbor_has_it)
 	struct store_changes changes = { 0 };
 
 	play(f, "0 sends a1; publish; publish; 0 has me1");
-	assert_false(node_is_volatile(f->node, &other, 1));
-	assert_false(node_is_volatile(f->node, &run, 1));
-	assert_true(node_is_volatile(f->node, &run, 2));
+	assert_false(node_would_lose_on_crash(f->node, &other, 1));
+	assert_false(node_would_lose_on_crash(f->node, &run, 1));
+	assert_true(node_would_lose_on_crash(f->node, &run, 2));
 	node_take_changes(f->node, &changes);
-	assert_true(node_is_volatile(f->node, &run, 2));
+	assert_true(node_would_lose_on_crash(f->node, &run, 2));
 	node_note_committed(f->node);
-	assert_false(node_is_volatile(f->node, &run, 2));
+	assert_false(node_would_lose_on_crash(f->node, &run, 2));
 	store_changes_free(&changes);
 	fixture_free(f);
 }

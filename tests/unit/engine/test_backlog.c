@@ -34,7 +34,7 @@ static void expect_sent(const char *letters)
 static bool receipt(enum receipt_state state, uint64_t run, uint64_t first,
 		    uint64_t last)
 {
-	return backlog_receipt(
+	return backlog_apply_receipt(
 		&b, state,
 		&(struct range){ { .incarnation = run }, first, last });
 }
@@ -63,10 +63,10 @@ TEST_WITH(only_unconfirmed_messages_are_in_doubt, set_up, tear_down)
 	assert_int_equal(b.confirmed, 0);
 	receipt(RECEIPT_TAKEN, 1, 1, 21);
 	assert_int_equal(b.confirmed, 4);
-	assert_int_equal(backlog_doubts(&b).n, 0);
+	assert_int_equal(backlog_unresolved_ranges(&b).n, 0);
 	backlog_disconnect(&b);
-	assert_int_equal(backlog_doubts(&b).n, 1);
-	assert_int_equal(backlog_doubts(&b).v[0].first, 22);
+	assert_int_equal(backlog_unresolved_ranges(&b).n, 1);
+	assert_int_equal(backlog_unresolved_ranges(&b).v[0].first, 22);
 	receipt(RECEIPT_TAKEN, 1, 22, 22);
 	expect_sent("f");
 }
@@ -113,13 +113,13 @@ TEST_WITH(message_of_unknown_fate_is_not_repeated, set_up, tear_down)
 
 TEST_WITH(journal_counts_only_if_it_has_all_open_numbers, set_up, tear_down)
 {
-	backlog_note_journal(&b, 7);
+	backlog_set_journal(&b, 7);
 	assert_int_equal(b.journal, 0);
 	receipt(RECEIPT_TAKEN, 1, 1, 22);
-	backlog_note_journal(&b, 7);
+	backlog_set_journal(&b, 7);
 	receipt(RECEIPT_NUMBERED, 1, 23, 23);
 	assert_int_equal(b.journal, 7);
-	backlog_note_journal(&b, 0);
+	backlog_set_journal(&b, 0);
 	assert_int_equal(b.journal, 0);
 }
 
@@ -128,7 +128,7 @@ TEST_WITH(receipt_under_a_new_address_settles_earlier_numbers, set_up,
 {
 	struct range moved = { { 1, { .family = ADDR_V4, .port = 9 } }, 1, 22 };
 
-	assert_true(backlog_receipt(&b, RECEIPT_TAKEN, &moved));
+	assert_true(backlog_apply_receipt(&b, RECEIPT_TAKEN, &moved));
 	assert_int_equal(b.confirmed, 5);
 }
 
@@ -182,10 +182,11 @@ TEST_WITH(last_message_with_a_ttl_is_noted, set_up, tear_down)
 /* Adds g, which is deferred, and numbers f and g with journal 7. */
 static void defer_and_disconnect(void)
 {
-	assert_int_equal(backlog_defer(&b, &(struct line){ .text = "g",
-							   .bytes = 1,
-							   .time_ms = 5 }),
-			 ERR_OK);
+	assert_int_equal(
+		backlog_add_deferred(&b, &(struct line){ .text = "g",
+							 .bytes = 1,
+							 .time_ms = 5 }),
+		ERR_OK);
 	expect_sent("g");
 	receipt(RECEIPT_NUMBERED, 1, 31, 32);
 	((struct range *)(void *)b.numbers.data)[2].run.addr =
@@ -202,7 +203,7 @@ TEST_WITH(only_deferred_messages_are_copied_with_their_numbers, set_up,
 	struct message m;
 
 	defer_and_disconnect();
-	backlog_copy(&b, &out);
+	backlog_copy_deferred(&b, &out);
 	assert_int_equal(
 		frame_head_read((uint8_t *)out.data, FRAME_BODY_MAX, &head),
 		ERR_OK);
@@ -223,10 +224,10 @@ TEST_WITH(an_old_daemon_cannot_prove_a_deferred_message_unsent, set_up,
 	  tear_down)
 {
 	b.journal = 7;
-	backlog_copy(&b, NULL);
+	backlog_copy_deferred(&b, NULL);
 	assert_int_equal(b.journal, 7);
 	defer_and_disconnect();
-	backlog_copy(&b, NULL);
+	backlog_copy_deferred(&b, NULL);
 	assert_true(b.journal != 7 && b.journal != 0);
 }
 
@@ -236,11 +237,11 @@ TEST_WITH(an_abandoned_deferred_message_is_offered_to_the_next_daemon, set_up,
 	struct buf first = { 0 }, later = { 0 };
 
 	defer_and_disconnect();
-	backlog_copy(&b, &first);
+	backlog_copy_deferred(&b, &first);
 	receipt(RECEIPT_UNKNOWN, 1, 1, 99);
-	backlog_copy(&b, NULL);
-	backlog_copy(&b, &later);
-	backlog_copy(&b, &later);
+	backlog_copy_deferred(&b, NULL);
+	backlog_copy_deferred(&b, &later);
+	backlog_copy_deferred(&b, &later);
 	assert_int_equal(later.len, first.len);
 	assert_memory_equal(later.data, first.data, first.len);
 	buf_free(&first);

@@ -147,7 +147,7 @@ static bool file_has(const char *suffix, const char *text)
 
 static void scrub(const char *kept, const char *replaced, bool log_stays)
 {
-	assert_int_equal(db_scrub_log(db), ERR_OK);
+	assert_int_equal(db_scrub_wal(db), ERR_OK);
 	assert_true(file_has("", kept));
 	assert_int_equal(file_has("-wal", kept), log_stays);
 	assert_false(file_has("", replaced) || file_has("-wal", replaced));
@@ -156,7 +156,7 @@ static void scrub(const char *kept, const char *replaced, bool log_stays)
 TEST_WITH(a_log_of_current_records_is_reused, setup, teardown)
 {
 	commit("a", "first", false);
-	assert_int_equal(db_empty_log(db), ERR_OK);
+	assert_int_equal(db_truncate_wal(db), ERR_OK);
 	commit("a", "second", false);
 	scrub("second", "first", true);
 	commit("a", "third", false);
@@ -169,7 +169,7 @@ TEST_WITH(a_log_of_current_records_is_reused, setup, teardown)
 TEST_WITH(a_log_with_a_replaced_record_is_emptied, setup, teardown)
 {
 	commit("a", "first", false);
-	assert_int_equal(db_empty_log(db), ERR_OK);
+	assert_int_equal(db_truncate_wal(db), ERR_OK);
 	commit("a", "second", false);
 	commit("a", "third", false);
 	commit("a", "third", true);
@@ -179,7 +179,7 @@ TEST_WITH(a_log_with_a_replaced_record_is_emptied, setup, teardown)
 TEST_WITH(the_rest_of_a_longer_pass_is_erased, setup, teardown)
 {
 	commit("a", "first", false);
-	assert_int_equal(db_empty_log(db), ERR_OK);
+	assert_int_equal(db_truncate_wal(db), ERR_OK);
 	commit("a", "second", false);
 	commit("a", "second", true);
 	scrub("second", "first", true);
@@ -231,7 +231,7 @@ static void start_on(struct buf file, struct buf log, const char *text)
 static void fill_log(void)
 {
 	commit("a", "first", false);
-	assert_int_equal(db_empty_log(db), ERR_OK);
+	assert_int_equal(db_truncate_wal(db), ERR_OK);
 	commit("a", "second", false);
 	commit("a", "second", true);
 }

@@ -56,8 +56,8 @@ static struct cursor follow(bool resumes, int64_t age_ms, int64_t delay_ms)
 	assert_false(attach_member(&a, pair[1])); /* it awaits no reply */
 	now_ms += delay_ms;
 	framed_open(&g.conn, pair[0]);
-	assert_true(framed_fill(&g.conn));
-	(void)guest_hear(&h, &g);
+	assert_true(framed_read_available(&g.conn));
+	(void)guest_handle_frames(&h, &g);
 	assert_true(g.accepted);
 	framed_close(&g.conn);
 	hub_free(me.hub);

@@ -41,13 +41,14 @@ static void publish_and_read(struct member *me, struct seen *seen)
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
 	framed_open(&g.conn, pair[0]);
 	framed_open(&client, pair[1]);
-	framed_say(&client, &m);
-	assert_true(framed_fill(&g.conn) && guest_hear(&h, &g));
+	framed_send_message(&client, &m);
+	assert_true(framed_read_available(&g.conn) &&
+		    guest_handle_frames(&h, &g));
 	if (ttl_ms != 0)
 		poll(NULL, 0, 20);
-	guest_feed(&h, &g);
+	guest_send_pending(&h, &g);
 	framed_close(&g.conn);
-	while (framed_fill(&client))
+	while (framed_read_available(&client))
 		while (framed_next(&client, &f, &why) == ERR_OK) {
 			seen->by_reader += f.m.type == MSG_MESSAGE;
 			seen->skipped +=

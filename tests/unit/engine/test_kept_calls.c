@@ -44,7 +44,7 @@ TEST(a_new_winner_replaces_the_oldest)
 
 	for (int i = 0; i <= WINNERS_MAX; i++) {
 		m.about[0] = (char)('a' + i);
-		winner_note(&m);
+		winner_remember(&m);
 	}
 	assert_false(winner_find("a", &m));
 	assert_true(winner_find("b", &m));

@@ -19,10 +19,10 @@ TEST(a_member_has_departed_once_another_name_has_its_address)
 	put("a", 10);
 	put("a", 20);
 	put("late", 15); /* a census that began earlier is ignored */
-	kept_list_departed(&departed);
+	kept_list_get_departed(&departed);
 	assert_int_equal(departed.len, 0);
 	put("b", 30);
-	kept_list_departed(&departed);
+	kept_list_get_departed(&departed);
 	assert_int_equal(departed.len, sizeof *m);
 	m = (const void *)departed.data;
 	assert_string_equal(m->about, "a");

@@ -57,6 +57,6 @@ TEST(a_client_may_pause_for_a_second_to_empty_its_queue)
 	struct host h = { .now.end = 1 };
 	struct guest g = { .paused = true, .reading_ms = INT64_MAX };
 
-	guest_feed(&h, &g);
+	guest_send_pending(&h, &g);
 	assert_int_equal(g.reading_ms, time_ms + 1000);
 }

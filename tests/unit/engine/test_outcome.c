@@ -84,9 +84,9 @@ TEST(each_view_has_its_outcome)
 
 		if (r->question == KEY_WITHOUT_DIGEST)
 			stamp.data.n = HASH_BYTES;
-		j = outcome_judge(&r->view,
-				  r->question == ALL_KEYS ? NULL : &stamp,
-				  &listed, r->question == SELECTED_KEY);
+		j = outcome_for_applied(&r->view,
+					r->question == ALL_KEYS ? NULL : &stamp,
+					&listed, r->question == SELECTED_KEY);
 		if (j.outcome != r->outcome || j.pending != r->pending)
 			fail_msg("row %td", r - table);
 	}
@@ -119,9 +119,9 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		struct judgement j =
-			outcome_judge_stored(&rows[i].view, &stamp, &listed);
+			outcome_for_stored_file(&rows[i].view, &stamp, &listed);
 
-		assert_string_equal(outcome_word(j.outcome), rows[i].word);
+		assert_string_equal(outcome_to_word(j.outcome), rows[i].word);
 		assert_int_equal(j.pending, rows[i].pending);
 	}
 }
@@ -136,16 +136,17 @@ TEST(a_receipt_for_a_folder_must_cover_its_parts)
 
 	v.says_hook = true;
 	v.hook = APPLY_NO_HOOK;
-	assert_int_equal(outcome_judge(&v, &stamp, &listed, false).outcome,
-			 OUTCOME_NO_HOOK);
+	assert_int_equal(
+		outcome_for_applied(&v, &stamp, &listed, false).outcome,
+		OUTCOME_NO_HOOK);
 	v.hook = APPLY_APPLIED;
 	for (int covers = 0; covers < 2; covers++) {
 		v.folders = covers;
 		assert_int_equal(
-			outcome_judge_stored(&v, &stamp, &listed).outcome,
+			outcome_for_stored_file(&v, &stamp, &listed).outcome,
 			covers ? OUTCOME_OK : OUTCOME_UNSUPPORTED);
 		assert_int_equal(
-			outcome_judge(&v, &stamp, &listed, false).outcome,
+			outcome_for_applied(&v, &stamp, &listed, false).outcome,
 			covers ? OUTCOME_APPLIED : OUTCOME_UNSUPPORTED);
 	}
 }
@@ -188,10 +189,10 @@ TEST(a_receipt_counts_only_from_the_listed_member)
 		struct msg_look look = { .names_message = i % 2 == 0,
 					 .names_value = i % 2 == 1,
 					 .seq = 5 };
-		struct judgement j = outcome_judge_receipt(
-			&rows[i / 2].view, &look, &listed, true);
+		struct judgement j = outcome_for_receipt(&rows[i / 2].view,
+							 &look, &listed, true);
 
-		assert_string_equal(outcome_word(j.outcome),
+		assert_string_equal(outcome_to_word(j.outcome),
 				    look.names_value ? rows[i / 2].value
 						     : rows[i / 2].message);
 		assert_int_equal(j.pending,
@@ -206,20 +207,20 @@ TEST(a_pipeline_may_replace_a_member_that_is_no_machine)
 	struct msg_look look = { .names_message = true, .seq = 5 };
 	struct member_record listed = { RUN(7) };
 
-	assert_int_equal(
-		outcome_judge_receipt(&v, &look, &listed, false).outcome,
-		OUTCOME_OK);
+	assert_int_equal(outcome_for_receipt(&v, &look, &listed, false).outcome,
+			 OUTCOME_OK);
 }
 
 TEST(each_word_is_read_back)
 {
 	for (enum outcome o = 0; o < OUTCOME_UNKNOWN; o++)
-		assert_string_equal(outcome_word(outcome_of(outcome_word(o))),
-				    outcome_word(o));
+		assert_string_equal(
+			outcome_to_word(outcome_from_word(outcome_to_word(o))),
+			outcome_to_word(o));
 	for (enum answer_verdict v = 0; v <= ANSWER_SKIPPED; v++)
-		assert_int_not_equal(outcome_of(answer_verdict_name(v)),
+		assert_int_not_equal(outcome_from_word(answer_verdict_name(v)),
 				     OUTCOME_UNKNOWN);
-	assert_int_equal(outcome_of("skipped"), OUTCOME_SKIPPED);
-	assert_int_equal(outcome_of("no-hook"), OUTCOME_NO_HOOK);
-	assert_int_equal(outcome_of("new"), OUTCOME_UNKNOWN);
+	assert_int_equal(outcome_from_word("skipped"), OUTCOME_SKIPPED);
+	assert_int_equal(outcome_from_word("no-hook"), OUTCOME_NO_HOOK);
+	assert_int_equal(outcome_from_word("new"), OUTCOME_UNKNOWN);
 }

@@ -15,11 +15,11 @@ TEST(only_the_first_moving_backlog_has_no_rival)
 		q[i].outcome = POST_ANSWERED;
 		q[i].at.last.bytes = POST_WINDOW_FIRST;
 	}
-	assert_false(post_queue_has_rival(&q[0]));
-	assert_true(post_queue_has_rival(&q[1]));
+	assert_false(post_queue_must_yield(&q[0]));
+	assert_true(post_queue_must_yield(&q[1]));
 	q[0].outcome = POST_ABSENT;
-	assert_false(post_queue_has_rival(&q[1]));
-	assert_true(post_queue_has_rival(&q[2]));
+	assert_false(post_queue_must_yield(&q[1]));
+	assert_true(post_queue_must_yield(&q[2]));
 	q[1].at.handled.bytes = 1;
-	assert_false(post_queue_has_rival(&q[2]));
+	assert_false(post_queue_must_yield(&q[2]));
 }

@@ -1,6 +1,6 @@
 /* Which messages reach a real hub as urgent. core/gossip/test_trail.c shows
- * what that means on a slow link. tests/rules.mk wraps acks_obstacle, so that
- * HTTP publishes without a neighbor. */
+ * what that means on a slow link. tests/rules.mk wraps acks_blocked_reason, so
+ * that HTTP publishes without a neighbor. */
 #include "engine/member/publisher.h"
 
 #include "sockets.h"
@@ -15,9 +15,11 @@ static struct config config;
 static struct member me = { .config = &config };
 static struct sub *reader;
 
-__typeof__(acks_obstacle) __wrap_acks_obstacle;
-const char *__wrap_acks_obstacle(const struct acks *a, const struct member *m,
-				 const struct outlook *node, int64_t started_ms)
+__typeof__(acks_blocked_reason) __wrap_acks_blocked_reason;
+const char *__wrap_acks_blocked_reason(const struct acks *a,
+				       const struct member *m,
+				       const struct outlook *node,
+				       int64_t started_ms)
 {
 	(void)a;
 	(void)m;
@@ -98,13 +100,13 @@ TEST(a_message_of_publish_is_urgent)
 TEST(a_message_over_http_is_urgent)
 {
 	struct pool *pool = NULL;
-	struct posts *posts;
+	struct publish_queue *posts;
 
 	assert_ok(pool_start(&pool, "test", 1, 1));
-	posts = posts_new(&me, pool, -1);
-	assert_non_null(posts_add(posts, &line));
-	assert_true(posts_step(posts, false));
+	posts = publish_queue_new(&me, pool, -1);
+	assert_non_null(publish_queue_add(posts, &line));
+	assert_true(publish_queue_step(posts, false));
 	assert_true(next_is_urgent());
 	pool_join(pool);
-	posts_free(posts);
+	publish_queue_free(posts);
 }

@@ -20,8 +20,9 @@ TEST(only_a_met_expect_excuses_a_partial_list)
 	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
 		struct request q = { .expect = r->expect };
 
-		if (request_is_met(&q, r->asked, r->ok, false) != r->met ||
-		    request_is_met(&q, r->asked, r->ok, true) !=
+		if (request_has_succeeded(&q, r->asked, r->ok, false) !=
+			    r->met ||
+		    request_has_succeeded(&q, r->asked, r->ok, true) !=
 			    r->met_if_partial)
 			fail_msg("row %td", r - table);
 	}

@@ -49,13 +49,13 @@ static bool matches(const struct row *r, enum role now, enum daemon_offer offer,
 
 static void check(enum role now, enum daemon_offer offer, unsigned flags)
 {
-	struct situation s = { .offer = offer,
-			       .pinned = flags >> PINNED & 1,
-			       .can_join = flags >> CAN_JOIN & 1,
-			       .handed_over = flags >> HANDED_OVER & 1,
-			       .grace_over = flags >> GRACE_OVER & 1,
-			       .wait_over = flags >> WAIT_OVER & 1,
-			       .may_read = flags >> MAY_READ & 1 };
+	struct role_inputs s = { .offer = offer,
+				 .pinned = flags >> PINNED & 1,
+				 .can_join = flags >> CAN_JOIN & 1,
+				 .handed_over = flags >> HANDED_OVER & 1,
+				 .grace_over = flags >> GRACE_OVER & 1,
+				 .wait_over = flags >> WAIT_OVER & 1,
+				 .may_read = flags >> MAY_READ & 1 };
 	unsigned rows = 0;
 
 	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {

@@ -198,9 +198,9 @@ TEST(a_pending_message_is_given_up_only_when_nobody_can_know_better)
 		struct outlook node = { .linked = rows[i].linked,
 					.told = rows[i].told };
 
-		assert_int_equal(sender_log_judge(rows[i].fate, &node,
-						  rows[i].journal,
-						  rows[i].just_started),
+		assert_int_equal(sender_log_resolve_pending(
+					 rows[i].fate, &node, rows[i].journal,
+					 rows[i].just_started),
 				 rows[i].verdict);
 	}
 }

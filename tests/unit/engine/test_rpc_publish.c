@@ -54,7 +54,8 @@ WRAP(struct journal_state, journal_state, struct journal *j)
 	return (struct journal_state){ 1, .committed = 1, .synced = synced };
 }
 
-WRAP(void, journal_hurry, struct journal *j, uint64_t commit, uint64_t sync)
+WRAP(void, journal_request_flush, struct journal *j, uint64_t commit,
+     uint64_t sync)
 {
 	(void)j;
 	(void)commit;

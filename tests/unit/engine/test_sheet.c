@@ -18,60 +18,62 @@ static const struct row {
 	const char *tags;
 	uint64_t expect;
 } table[] = {
-	{ ALL, ALL, .verdict = SHEET_FAILED },
-	{ ALL, GOOD, .verdict = SHEET_MET },
-	{ ALL, GOOD, SHEET_FAILED, .expect = 2 },
-	{ ALL, GOOD "applied\t1" B, SHEET_MET, .expect = 2 },
-	{ ALL, GOOD "no-hook\t1" B, .verdict = SHEET_MET },
-	{ ALL, GOOD "no-hook\t1" B, SHEET_FAILED, .expect = 2 },
-	{ ALL, GOOD "no-hook\t1" B, SHEET_FAILED, .tags = "role=web" },
-	{ ALL, ALL "no-hook\t1" B, .verdict = SHEET_FAILED },
-	{ ALL, GOOD "skipped\t1" B, SHEET_MET, .tags = "role=web" },
-	{ ALL, GOOD "failed\t1" B, SHEET_FAILED, .expect = 1 },
-	{ ALL, GOOD "failed\t0" B, .verdict = SHEET_OPEN },
-	{ ALL, GOOD "replaced\t1" B, .verdict = SHEET_FAILED },
-	{ ALL, GOOD "unsupported\t1" B, .verdict = SHEET_FAILED },
-	{ ALL, GOOD "ok\t1" B, .verdict = SHEET_FAILED },
-	{ ALL, GOOD "absent\t0" B, .verdict = SHEET_OPEN },
-	{ ALL, ALL "failed\t1" A "running\t0" B, .verdict = SHEET_OPEN },
-	{ ALL, "partial\napplied\t1" A, .verdict = SHEET_OPEN },
-	{ ALL, "partial\napplied\t1" A, SHEET_MET, .expect = 1 },
-	{ ALL, "partial\nfailed\t1" A, .verdict = SHEET_FAILED },
-	{ ALL, GOOD SHEET_UNEQUAL "\n", SHEET_OPEN, .expect = 1 },
-	{ ALL, GOOD SHEET_UNCOVERED "\n", SHEET_FAILED, .expect = 1 },
+	{ ALL, ALL, .verdict = RESULTS_FAILED },
+	{ ALL, GOOD, .verdict = RESULTS_MET },
+	{ ALL, GOOD, RESULTS_FAILED, .expect = 2 },
+	{ ALL, GOOD "applied\t1" B, RESULTS_MET, .expect = 2 },
+	{ ALL, GOOD "no-hook\t1" B, .verdict = RESULTS_MET },
+	{ ALL, GOOD "no-hook\t1" B, RESULTS_FAILED, .expect = 2 },
+	{ ALL, GOOD "no-hook\t1" B, RESULTS_FAILED, .tags = "role=web" },
+	{ ALL, ALL "no-hook\t1" B, .verdict = RESULTS_FAILED },
+	{ ALL, GOOD "skipped\t1" B, RESULTS_MET, .tags = "role=web" },
+	{ ALL, GOOD "failed\t1" B, RESULTS_FAILED, .expect = 1 },
+	{ ALL, GOOD "failed\t0" B, .verdict = RESULTS_PENDING },
+	{ ALL, GOOD "replaced\t1" B, .verdict = RESULTS_FAILED },
+	{ ALL, GOOD "unsupported\t1" B, .verdict = RESULTS_FAILED },
+	{ ALL, GOOD "ok\t1" B, .verdict = RESULTS_FAILED },
+	{ ALL, GOOD "absent\t0" B, .verdict = RESULTS_PENDING },
+	{ ALL, ALL "failed\t1" A "running\t0" B, .verdict = RESULTS_PENDING },
+	{ ALL, "partial\napplied\t1" A, .verdict = RESULTS_PENDING },
+	{ ALL, "partial\napplied\t1" A, RESULTS_MET, .expect = 1 },
+	{ ALL, "partial\nfailed\t1" A, .verdict = RESULTS_FAILED },
+	{ ALL, GOOD RESULTS_UNEQUAL "\n", RESULTS_PENDING, .expect = 1 },
+	{ ALL, GOOD RESULTS_UNCOVERED "\n", RESULTS_FAILED, .expect = 1 },
 	/* The members change between rounds. */
 	{ GOOD "unreachable\t0" B, GOOD "skipped\t1k" B_AGAIN,
-	  .verdict = SHEET_MET },
-	{ GOOD, GOOD "waiting\t0" B, .verdict = SHEET_OPEN },
+	  .verdict = RESULTS_MET },
+	{ GOOD, GOOD "waiting\t0" B, .verdict = RESULTS_PENDING },
 	{ GOOD "applied\t1" B, GOOD "waiting\t0" B_AGAIN,
-	  .verdict = SHEET_OPEN },
-	{ GOOD "applied\t1" B, GOOD, .verdict = SHEET_OPEN },
-	{ GOOD "not-started\t0" B, GOOD, .verdict = SHEET_OPEN },
-	{ GOOD "running\t0" B, GOOD, .verdict = SHEET_OPEN },
-	{ GOOD "failed\t1" B, GOOD, .verdict = SHEET_FAILED },
+	  .verdict = RESULTS_PENDING },
+	{ GOOD "applied\t1" B, GOOD, .verdict = RESULTS_PENDING },
+	{ GOOD "not-started\t0" B, GOOD, .verdict = RESULTS_PENDING },
+	{ GOOD "running\t0" B, GOOD, .verdict = RESULTS_PENDING },
+	{ GOOD "failed\t1" B, GOOD, .verdict = RESULTS_FAILED },
 	{ GOOD "running\t0" B, GOOD "applied\t1" B_AGAIN,
-	  .verdict = SHEET_MET },
+	  .verdict = RESULTS_MET },
 	{ GOOD "running\t0" B, GOOD "applied\t1" B_MOVED,
-	  .verdict = SHEET_MET },
+	  .verdict = RESULTS_MET },
 	{ GOOD "running\t0" B "applied\t1" B_MOVED, GOOD "applied\t1" B_MOVED,
-	  .verdict = SHEET_OPEN }, /* two daemons with one name */
+	  .verdict = RESULTS_PENDING }, /* two daemons with one name */
 	{ GOOD "unreachable\t0" B "applied\t1" B_MOVED,
-	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_OPEN },
+	  GOOD "applied\t1" B_MOVED, .verdict = RESULTS_PENDING },
 	{ GOOD "not-started\t0" B "not-started\t0" B_MOVED,
-	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_MET },
-	{ GOOD "unreachable\t0d" B, GOOD, .verdict = SHEET_MET },
-	{ GOOD "unreachable\t0" B, GOOD, .verdict = SHEET_OPEN },
-	{ GOOD "skipped\t1" B, GOOD "unreachable\t0" B, .verdict = SHEET_MET },
+	  GOOD "applied\t1" B_MOVED, .verdict = RESULTS_MET },
+	{ GOOD "unreachable\t0d" B, GOOD, .verdict = RESULTS_MET },
+	{ GOOD "unreachable\t0" B, GOOD, .verdict = RESULTS_PENDING },
+	{ GOOD "skipped\t1" B, GOOD "unreachable\t0" B,
+	  .verdict = RESULTS_MET },
 	{ GOOD "skipped\t1" B, GOOD "unreachable\t0" B_AGAIN,
-	  .verdict = SHEET_OPEN },
+	  .verdict = RESULTS_PENDING },
 	{ GOOD "running\t0" B, GOOD "applied\t1" C_FOR_B,
-	  .verdict = SHEET_OPEN },
+	  .verdict = RESULTS_PENDING },
 	{ GOOD "running\t0" B, GOOD "skipped\t1" B_AGAIN,
-	  .verdict = SHEET_OPEN },
-	{ GOOD "not-started\t0" B, GOOD "skipped\t1" B, .verdict = SHEET_MET },
-	{ GOOD "skipped\t1" B, GOOD, .verdict = SHEET_MET },
+	  .verdict = RESULTS_PENDING },
+	{ GOOD "not-started\t0" B, GOOD "skipped\t1" B,
+	  .verdict = RESULTS_MET },
+	{ GOOD "skipped\t1" B, GOOD, .verdict = RESULTS_MET },
 	{ GOOD "absent\t0" B, GOOD,
-	  .verdict = SHEET_MET }, /* it was forgotten */
+	  .verdict = RESULTS_MET }, /* it was forgotten */
 };
 
 static bool parse(struct sheet *s, const char *text)
@@ -80,7 +82,7 @@ static bool parse(struct sheet *s, const char *text)
 	bool good;
 
 	buf_str(&copy, text);
-	good = sheet_read(s, &copy);
+	good = results_parse_table(s, &copy);
 	buf_free(&copy);
 	return good;
 }
@@ -95,12 +97,12 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 		struct sheet earlier = { 0 }, now = { 0 };
 
 		assert_true(parse(&earlier, r->earlier) && parse(&now, r->now));
-		assert_true(sheet_keep_missing(&now, &q, earlier.rows,
-					       earlier.count));
-		if (sheet_judge(&now, &q) != r->verdict)
+		assert_true(results_keep_missing_rows(&now, &q, earlier.rows,
+						      earlier.count));
+		if (results_overall_verdict(&now, &q) != r->verdict)
 			fail_msg("row %td", r - table);
-		sheet_free(&earlier);
-		sheet_free(&now);
+		results_free_table(&earlier);
+		results_free_table(&now);
 	}
 }
 
@@ -143,14 +145,14 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 		struct buf results = { 0 };
 
 		assert_true(parse(&s, rows[i][0]) && parse(&round, rows[i][1]));
-		sheet_add_receipts(&s, &round);
+		results_merge_receipts(&s, &round);
 		for (struct sheet_row *r = s.rows; r < s.rows + s.count; r++)
-			buf_fmt(&results, "%s%s ", outcome_word(r->outcome),
+			buf_fmt(&results, "%s%s ", outcome_to_word(r->outcome),
 				r->lost && !r->settled ? "?" : "");
 		assert_string_equal(buf_said(&results), rows[i][2]);
 		buf_free(&results);
-		sheet_free(&s);
-		sheet_free(&round);
+		results_free_table(&s);
+		results_free_table(&round);
 	}
 }
 
@@ -161,12 +163,12 @@ TEST(a_clone_gives_no_receipt_after_a_round_that_has_left_it_out)
 	assert_true(parse(&s, ALL "unreachable\t0" B "ok\t1" B_MOVED) &&
 		    parse(&alone, ALL "unconfirmed\t0" B) &&
 		    parse(&clone, ALL "ok\t1" B_MOVED));
-	sheet_add_receipts(&s, &alone);
-	sheet_add_receipts(&s, &clone);
+	results_merge_receipts(&s, &alone);
+	results_merge_receipts(&s, &clone);
 	assert_true(s.rows[0].outcome == OUTCOME_UNCONFIRMED);
-	sheet_free(&s);
-	sheet_free(&alone);
-	sheet_free(&clone);
+	results_free_table(&s);
+	results_free_table(&alone);
+	results_free_table(&clone);
 }
 
 TEST(a_daemon_that_has_answered_is_never_doubtful)
@@ -176,10 +178,10 @@ TEST(a_daemon_that_has_answered_is_never_doubtful)
 
 	assert_true(parse(&earlier, ALL "running\t0" B) &&
 		    parse(&now, ALL "unreachable\t0d" B) &&
-		    sheet_keep_missing(&now, &q, earlier.rows, 1) &&
+		    results_keep_missing_rows(&now, &q, earlier.rows, 1) &&
 		    !now.rows[0].doubtful);
-	sheet_free(&earlier);
-	sheet_free(&now);
+	results_free_table(&earlier);
+	results_free_table(&now);
 }
 
 TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
@@ -203,11 +205,11 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 
 		assert_true(parse(&before, rows[i][0]) &&
 			    parse(&pings, rows[i][1]));
-		assert_string_equal(
-			outcome_word(sheet_judge_restart(&pings, before.rows)),
-			rows[i][2]);
-		sheet_free(&before);
-		sheet_free(&pings);
+		assert_string_equal(outcome_to_word(results_restart_outcome(
+					    &pings, before.rows)),
+				    rows[i][2]);
+		results_free_table(&before);
+		results_free_table(&pings);
 	}
 }
 
@@ -224,13 +226,14 @@ TEST(only_new_bytes_are_progress)
 		struct sheet s = { 0 };
 
 		assert_true(parse(&s, rounds[i]) &&
-			    sheet_keep_missing(&s, &(struct request){ 0 },
-					       last.rows, last.count));
+			    results_keep_missing_rows(&s,
+						      &(struct request){ 0 },
+						      last.rows, last.count));
 		assert_int_equal(s.progressed, i == 4);
-		sheet_free(&last);
+		results_free_table(&last);
 		last = s;
 	}
-	sheet_free(&last);
+	results_free_table(&last);
 }
 
 TEST(only_an_open_row_gains_messages)
@@ -254,11 +257,11 @@ TEST(only_an_open_row_gains_messages)
 
 		assert_true(parse(i == 0 ? &s : &round, rows[i].round));
 		if (i > 0)
-			sheet_add_receipts(&s, &round);
+			results_merge_receipts(&s, &round);
 		assert_int_equal(s.gained, rows[i].gained);
-		sheet_free(&round);
+		results_free_table(&round);
 	}
-	sheet_free(&s);
+	results_free_table(&s);
 }
 
 TEST(other_text_is_no_sheet)
@@ -270,7 +273,7 @@ TEST(other_text_is_no_sheet)
 		struct sheet s = { 0 };
 
 		assert_false(parse(&s, texts[i]));
-		sheet_free(&s);
+		results_free_table(&s);
 	}
 }
 
@@ -283,13 +286,13 @@ TEST(a_group_has_the_passed_keys_of_each_pending_member)
 	assert_true(parse(&s, ALL "running\t0 999 40" A "running\t0" B
 				  "unreachable\t0d 7 40" B_MOVED));
 	assert_int_equal(s.list_ms, 40);
-	sheet_group_open(&s, &group);
+	results_list_pending_members(&s, &group);
 	for (size_t i = 0; i < COUNT_OF(passed); i++)
-		assert_int_equal(
-			sheet_group_passed(buf_said(&group), &s.rows[i].member),
-			passed[i]);
+		assert_int_equal(results_confirmed_key_count(buf_said(&group),
+							     &s.rows[i].member),
+				 passed[i]);
 	buf_free(&group);
-	sheet_free(&s);
+	results_free_table(&s);
 }
 
 TEST(only_a_daemon_with_a_unique_name_is_sought_at_other_addresses)
@@ -305,9 +308,9 @@ TEST(only_a_daemon_with_a_unique_name_is_sought_at_other_addresses)
 		struct buf group = { 0 };
 
 		assert_true(parse(&s, rows[i][0]));
-		sheet_group_open(&s, &group);
+		results_list_pending_members(&s, &group);
 		assert_string_equal(buf_said(&group), rows[i][1]);
 		buf_free(&group);
-		sheet_free(&s);
+		results_free_table(&s);
 	}
 }

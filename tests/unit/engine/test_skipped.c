@@ -98,7 +98,7 @@ static void arrive(struct fixture *f, const struct identity *run, uint64_t seq,
 		   const char *topic)
 {
 	store(f, run, seq, topic);
-	guest_feed(&f->host, &f->guest);
+	guest_send_pending(&f->host, &f->guest);
 }
 
 static char letter_of(enum message_type type)
@@ -118,7 +118,7 @@ static const char *sent(struct fixture *f)
 	struct frame frame;
 	size_t n = 0;
 
-	assert_true(framed_fill(&f->client));
+	assert_true(framed_read_available(&f->client));
 	while (framed_next(&f->client, &frame, &why) == ERR_OK) {
 		assert_true(n + 1 < sizeof letters);
 		letters[n++] = letter_of(frame.m.type);
@@ -135,7 +135,7 @@ FIXTURE_TEST(messages_of_other_origins_leave_the_report_to_its_time)
 	arrive(f, &elsewhere, 1, "mine");
 	assert_string_equal(sent(f), "M");
 	now_ms++;
-	guest_feed(&f->host, &f->guest);
+	guest_send_pending(&f->host, &f->guest);
 	assert_string_equal(sent(f), "H");
 }
 
@@ -169,11 +169,12 @@ FIXTURE_TEST(a_pending_report_precedes_a_loss_and_does_not_delay_it)
 	struct range hole = { elsewhere, 1, 1 };
 
 	arrive(f, &first_run, 1, "other");
-	framed_say(&f->client,
-		   &(struct message){ .type = MSG_GET_DATA,
-				      .get_data.ranges = { &hole, 1 } });
-	assert_true(framed_fill(&f->guest.conn));
-	(void)guest_hear(&f->host, &f->guest);
+	framed_send_message(
+		&f->client,
+		&(struct message){ .type = MSG_GET_DATA,
+				   .get_data.ranges = { &hole, 1 } });
+	assert_true(framed_read_available(&f->guest.conn));
+	(void)guest_handle_frames(&f->host, &f->guest);
 	assert_string_equal(sent(f), "HN");
 }
 

@@ -59,7 +59,7 @@ static void begin(void)
 static void end(void)
 {
 	spool_close(&queue);
-	assert_true(tree_erase(AT_FDCWD, queue.id.folder));
+	assert_true(tree_remove_recursive(AT_FDCWD, queue.id.folder));
 }
 
 /* Leaves the files as they are before the close. Returns the open log. */

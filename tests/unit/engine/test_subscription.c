@@ -91,12 +91,12 @@ SUB_TEST(consumer_is_notified_only_while_events_wait)
 	subscribe((struct sub_options){ 0 });
 	put("-a1 current");
 	sub_notify(sub);
-	assert_false(sub_has_heard(sub));
+	assert_false(sub_has_received_any(sub));
 	put("a2");
 	assert_int_equal(readies, 0);
 	sub_notify(sub);
 	assert_int_equal(readies, 1);
-	assert_true(sub_has_heard(sub));
+	assert_true(sub_has_received_any(sub));
 }
 
 SUB_TEST(full_queue_drops_nothing_and_wakes_the_source_at_each_level)

@@ -30,13 +30,13 @@ static struct request request_of(enum kind kind, struct buf *stamps)
 				 .selection = { "", "" } };
 }
 
-static struct sheet sheet_of(const char *text)
+static struct sheet parse_result_table(const char *text)
 {
 	struct sheet s = { 0 };
 	struct buf copy = { 0 };
 
 	buf_str(&copy, text);
-	assert_true(sheet_read(&s, &copy));
+	assert_true(results_parse_table(&s, &copy));
 	buf_free(&copy);
 	return s;
 }
@@ -239,14 +239,14 @@ TEST(the_next_step_follows_from_the_time_and_the_members)
 	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
 		struct buf stamps = { 0 }, text = { 0 };
 		struct request q = request_of(r->kind, &stamps);
-		struct sheet s = sheet_of(r->members);
+		struct sheet s = parse_result_table(r->members);
 		struct wait_state w = r->state;
 
 		wait_begin(&w, T0, 60000, 0);
-		describe(wait_next(&w, T0 + r->now_ms, &q, &s), &text);
+		describe(wait_next_step(&w, T0 + r->now_ms, &q, &s), &text);
 		if (strcmp(buf_said(&text), r->step) != 0)
 			fail_msg("row %td: %s", r - table, buf_said(&text));
-		sheet_free(&s);
+		results_free_table(&s);
 		buf_free(&stamps);
 		buf_free(&text);
 	}
@@ -263,11 +263,11 @@ TEST(a_write_to_many_members_gets_a_head_start)
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		static struct sheet_row members[900];
 		struct sheet s = { .rows = members, .count = rows[i][0] };
-		struct wait_step step = wait_next(&w, T0, &q, &s);
+		struct wait_step step = wait_next_step(&w, T0, &q, &s);
 
 		assert_int_equal(step.action, WAIT_SLEEP);
 		assert_int_equal(step.until_ms - T0, rows[i][1]);
-		step = wait_next(&w, step.until_ms, &q, &s);
+		step = wait_next_step(&w, step.until_ms, &q, &s);
 		assert_true(step.action == WAIT_ASK && !step.relists);
 	}
 	buf_free(&stamps);
@@ -291,13 +291,13 @@ TEST(a_first_round_is_final_only_without_time_or_reason_to_wait)
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		struct wait_step step = { WAIT_ASK, T0 + 2000, rows[i].everyone,
 					  true };
-		struct sheet s = sheet_of(rows[i].members);
+		struct sheet s = parse_result_table(rows[i].members);
 		struct wait_state w = { 0 };
 
 		s.list_ms = rows[i].list_ms;
-		wait_record(&w, step, T0, T0 + rows[i].took_ms, &s);
+		wait_record_round(&w, step, T0, T0 + rows[i].took_ms, &s);
 		assert_int_equal(w.checked, rows[i].checked);
-		sheet_free(&s);
+		results_free_table(&s);
 	}
 }
 
@@ -305,13 +305,13 @@ TEST(a_list_is_stale_unless_a_census_has_renewed_it)
 {
 	struct wait_state w = { NEAR };
 
-	wait_record(&w, (struct wait_step){ .relists = true }, T0 + 900,
-		    T0 + 950, NULL);
-	wait_record(&w, (struct wait_step){ 0 }, T0 + 1000, T0 + 1050,
-		    &(struct sheet){ 0 });
+	wait_record_round(&w, (struct wait_step){ .relists = true }, T0 + 900,
+			  T0 + 950, NULL);
+	wait_record_round(&w, (struct wait_step){ 0 }, T0 + 1000, T0 + 1050,
+			  &(struct sheet){ 0 });
 	assert_true(w.stale);
-	wait_record(&w, (struct wait_step){ 0 }, T0 + 2000, T0 + 2050,
-		    &(struct sheet){ .list_ms = 10 });
+	wait_record_round(&w, (struct wait_step){ 0 }, T0 + 2000, T0 + 2050,
+			  &(struct sheet){ .list_ms = 10 });
 	assert_false(w.stale);
 }
 
@@ -326,8 +326,8 @@ TEST(the_list_before_the_write_counts_and_progress_restarts_the_wait)
 
 		wait_begin(&w, T0, rows[i][0], rows[i][1]);
 		assert_int_equal(w.end_ms, T0 + rows[i][2]);
-		wait_record(&w, (struct wait_step){ 0 }, T0, T0 + 400,
-			    &(struct sheet){ .progressed = true });
+		wait_record_round(&w, (struct wait_step){ 0 }, T0, T0 + 400,
+				  &(struct sheet){ .progressed = true });
 		assert_int_equal(w.end_ms, T0 + 400 + rows[i][0]);
 	}
 }
@@ -353,8 +353,8 @@ TEST(gained_messages_restart_the_wait_unless_the_member_crawls)
 		struct wait_state w = { ROUND(1, 0, rows[i].answered_ms) };
 
 		wait_begin(&w, T0, 10000, 0);
-		wait_credit(&w, T0 + rows[i].now_ms, &q,
-			    (uint64_t)rows[i].gained);
+		wait_extend_on_progress(&w, T0 + rows[i].now_ms, &q,
+					(uint64_t)rows[i].gained);
 		assert_int_equal(w.end_ms, T0 + rows[i].end_ms);
 	}
 }
@@ -384,13 +384,14 @@ static int64_t run(enum kind kind, const char *members, int wait_ms, int rtt_ms)
 {
 	struct buf stamps = { 0 };
 	struct request q = request_of(kind, &stamps);
-	struct sheet s = sheet_of(members);
+	struct sheet s = parse_result_table(members);
 	struct wait_state w = { LIST(-5 * rtt_ms, 5 * rtt_ms) };
 	int64_t now_ms = T0;
 
 	wait_begin(&w, now_ms, wait_ms, 0);
 	for (struct wait_step step;
-	     (step = wait_next(&w, now_ms, &q, &s)).action != WAIT_FINISH;) {
+	     (step = wait_next_step(&w, now_ms, &q, &s)).action !=
+	     WAIT_FINISH;) {
 		int64_t asked_ms = now_ms;
 
 		s.list_ms = step.relists ? 5 * rtt_ms : 0;
@@ -399,9 +400,9 @@ static int64_t run(enum kind kind, const char *members, int wait_ms, int rtt_ms)
 		now_ms = MAX(now_ms, step.until_ms);
 		assert_true(now_ms > asked_ms && w.rounds < 100);
 		if (step.action != WAIT_SLEEP)
-			wait_record(&w, step, asked_ms, now_ms, &s);
+			wait_record_round(&w, step, asked_ms, now_ms, &s);
 	}
-	sheet_free(&s);
+	results_free_table(&s);
 	buf_free(&stamps);
 	return now_ms - T0;
 }
@@ -437,14 +438,15 @@ static enum outcome run_move(int gone_ms, int back_ms, int list_ms,
 	const char *seen = MACHINE("unreachable\t0", "0");
 	struct buf stamps = { 0 };
 	struct request q = request_of(APPLIED, &stamps);
-	struct sheet s = sheet_of(seen);
+	struct sheet s = parse_result_table(seen);
 	struct wait_state w = { LIST(-list_ms, list_ms) };
 	int64_t now_ms = T0;
 	enum outcome result;
 
 	wait_begin(&w, now_ms, 6000, 0);
 	for (struct wait_step step;
-	     (step = wait_next(&w, now_ms, &q, &s)).action != WAIT_FINISH;) {
+	     (step = wait_next_step(&w, now_ms, &q, &s)).action !=
+	     WAIT_FINISH;) {
 		int64_t asked_ms = now_ms;
 		struct sheet next;
 
@@ -455,18 +457,19 @@ static enum outcome run_move(int gone_ms, int back_ms, int list_ms,
 		if (step.relists && now_ms >= T0 + gone_ms)
 			seen = now_ms < T0 + back_ms ? MACHINE("absent\t0", "0")
 						     : DONE;
-		next = sheet_of(seen);
+		next = parse_result_table(seen);
 		next.list_ms = step.relists ? list_ms : 0;
-		assert_true(sheet_keep_missing(&next, &q, s.rows, s.count));
-		sheet_free(&s);
+		assert_true(
+			results_keep_missing_rows(&next, &q, s.rows, s.count));
+		results_free_table(&s);
 		s = next;
 		now_ms = MAX(now_ms + s.list_ms + 1, step.until_ms);
-		wait_record(&w, step, asked_ms, now_ms, &s);
+		wait_record_round(&w, step, asked_ms, now_ms, &s);
 		assert_true(w.rounds < 100);
 	}
 	result = s.rows[0].outcome;
 	*took_ms = now_ms - T0;
-	sheet_free(&s);
+	results_free_table(&s);
 	buf_free(&stamps);
 	return result;
 }
@@ -497,16 +500,18 @@ TEST(machines_that_vanish_one_after_another_delay_the_end_once)
 	struct wait_step check = { WAIT_CHECK, 0, true, true };
 	struct buf stamps = { 0 };
 	struct request q = request_of(APPLIED, &stamps);
-	struct sheet s = sheet_of(MACHINE("absent\t0", "0"));
+	struct sheet s = parse_result_table(MACHINE("absent\t0", "0"));
 	struct wait_state w = { 0 };
 
 	s.vanished = true;
 	s.list_ms = 10;
 	wait_begin(&w, T0, 6000, 0);
-	wait_record(&w, check, T0 + 6000, T0 + 6020, &s);
-	assert_int_equal(wait_next(&w, T0 + 6020, &q, &s).action, WAIT_SLEEP);
-	wait_record(&w, check, T0 + 6600, T0 + 6620, &s);
-	assert_int_equal(wait_next(&w, T0 + 6620, &q, &s).action, WAIT_FINISH);
-	sheet_free(&s);
+	wait_record_round(&w, check, T0 + 6000, T0 + 6020, &s);
+	assert_int_equal(wait_next_step(&w, T0 + 6020, &q, &s).action,
+			 WAIT_SLEEP);
+	wait_record_round(&w, check, T0 + 6600, T0 + 6620, &s);
+	assert_int_equal(wait_next_step(&w, T0 + 6620, &q, &s).action,
+			 WAIT_FINISH);
+	results_free_table(&s);
 	buf_free(&stamps);
 }

@@ -36,11 +36,11 @@ TEST(an_edit_of_any_file_changes_the_stamp)
 		assert_true(fds[i] >= 0);
 	}
 	for (size_t i = 0; i < COUNT_OF(fds); i++) {
-		int64_t stamp = dropins_stamp(file);
+		int64_t stamp = dropins_fingerprint(file);
 
-		assert_int_equal(dropins_stamp(file), stamp);
+		assert_int_equal(dropins_fingerprint(file), stamp);
 		edit(fds[i]);
-		assert_int_not_equal(dropins_stamp(file), stamp);
+		assert_int_not_equal(dropins_fingerprint(file), stamp);
 		close(fds[i]);
 	}
 	room_remove(room);

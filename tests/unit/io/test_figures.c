@@ -27,7 +27,7 @@ static void tell(void *ctx, struct figures *f)
 	};
 
 	figures_text(f, "address", "1.2.3.4:5");
-	figures_truth(f, "reachable", ctx != NULL);
+	figures_add_bool(f, "reachable", ctx != NULL);
 	figures_add(f, all);
 	figures_open(f, &group, "reason");
 	for (size_t i = 0; ctx != NULL && i < 2; i++)

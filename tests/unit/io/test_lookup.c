@@ -184,12 +184,12 @@ TEST(a_damaged_file_is_ignored_and_replaced)
 
 	for (size_t i = 0; i < COUNT_OF(texts); i++) {
 		put("c", texts[i]);
-		assert_int_equal(remembered_read("c").n, 0);
+		assert_int_equal(remembered_load_addresses("c").n, 0);
 		assert_int_equal(find_as("c", "4"), 4);
 		assert_file("c", HEAD "127.0.0.4\n");
 	}
 	put("c", HEAD "2001:db8::1\n127.0.0.1\n");
-	assert_int_equal(remembered_read("c").n, 2);
+	assert_int_equal(remembered_load_addresses("c").n, 2);
 }
 
 TEST(a_lost_file_is_restored_while_the_name_fails)
@@ -221,13 +221,13 @@ TEST(a_file_that_another_user_can_have_written_is_ignored)
 {
 	put("f", HEAD "127.0.0.1\n");
 	assert_int_equal(chmod(path_of("f"), 0664), 0);
-	assert_int_equal(remembered_read("f").n, 0);
+	assert_int_equal(remembered_load_addresses("f").n, 0);
 	assert_int_equal(chmod(path_of("f"), 0644), 0);
 	if (geteuid() != 0 || chown(path_of("f"), NOBODY, NOBODY) != 0)
 		return;
-	assert_int_equal(remembered_read("f").n, 1);
+	assert_int_equal(remembered_load_addresses("f").n, 1);
 	assert_int_equal(chmod(folder, 01777), 0);
-	assert_int_equal(remembered_read("f").n, 0);
+	assert_int_equal(remembered_load_addresses("f").n, 0);
 	assert_int_equal(chmod(folder, 0700), 0);
 }
 
@@ -270,11 +270,11 @@ TEST(a_restart_trusts_neither_an_earlier_answer_nor_a_running_look_up)
 	assert_int_equal(find("i", 0), 1);
 	assert_true(lookup_restart("i"));
 	EVENTUALLY(questions == 2);
-	assert_int_equal(lookup_result("i"), ERR_TIMEOUT);
+	assert_int_equal(lookup_latest_result("i"), ERR_TIMEOUT);
 	assert_int_equal(find("i", 0), 1);
 	answer = "";
 	silent = 0;
-	EVENTUALLY(lookup_result("i") == ERR_NOT_FOUND);
+	EVENTUALLY(lookup_latest_result("i") == ERR_NOT_FOUND);
 	assert_false(lookup_restart("192.0.2.1"));
 }
 
@@ -328,7 +328,7 @@ TEST(a_new_address_that_fails_gives_way_until_the_proven_one_fails)
 	assert_int_equal(find_as("l", "1"), 1);
 	assert_false(note(&seed, 1, ERR_OK));
 	assert_int_equal(find_as("l", "2"), 2);
-	assert_int_equal(lookup_result("l"), ERR_MISLED);
+	assert_int_equal(lookup_latest_result("l"), ERR_MISLED);
 	assert_false(note(&seed, 2, ERR_KEY));
 	assert_false(note(&seed, 2, ERR_STOPPED));
 	assert_int_equal(find_as("l", "2"), 2);
@@ -345,7 +345,7 @@ TEST(a_new_address_that_fails_gives_way_until_the_proven_one_fails)
 	assert_true(note(&seed, 1, ERR_KEY));
 	assert_int_equal(find_as("l", "2"), 2);
 	assert_false(note(&seed, 2, ERR_OK));
-	assert_ok(lookup_result("l"));
+	assert_ok(lookup_latest_result("l"));
 	assert_file("l@seed", HEAD "127.0.0.2\n");
 }
 
@@ -372,7 +372,7 @@ TEST(an_answer_that_keeps_a_proven_address_is_never_doubted)
 	assert_int_equal(find_as("n", "32"), 3);
 	assert_false(note(&seed, 3, ERR_REFUSED));
 	assert_int_equal(find_as("n", "32"), 3);
-	assert_ok(lookup_result("n"));
+	assert_ok(lookup_latest_result("n"));
 }
 
 TEST(a_restart_tries_the_new_address_again)

@@ -36,7 +36,7 @@ static struct reserved check(const char *file, const char *setting,
 {
 	load(&options, file, setting, variable);
 	options.receive = true;
-	return marker_check(profile_of(&options), &options.config);
+	return marker_find_reserved(profile_of(&options), &options.config);
 }
 
 static void expect_unshared(const char *file, const char *setting,

@@ -91,7 +91,7 @@ TEST(the_advice_keeps_the_state_and_spares_shared_directories)
 		struct stat st = { .st_mode = S_IFDIR | rows[i].mode,
 				   .st_uid = rows[i].owner,
 				   .st_gid = rows[i].group };
-		const char *fault = modes_directory_fault(&st, rows[i].judged,
+		const char *fault = modes_why_not_private(&st, rows[i].judged,
 							  rows[i].path, ME, ME);
 
 		if (rows[i].advice == NULL)

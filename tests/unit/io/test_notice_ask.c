@@ -30,8 +30,8 @@ TEST(a_head_ends_after_its_passes)
 	assert_int_equal(h.serial, 7);
 	assert_int_equal(h.pass_count, 2);
 	assert_int_equal(h.bytes, strlen(HEAD "pass " KEY_1 "\n"));
-	assert_ptr_equal(notice_head_find(&h, &one.id), &h.passes[1]);
-	assert_null(notice_head_find(&h, &three.id));
+	assert_ptr_equal(notice_head_find_pass(&h, &one.id), &h.passes[1]);
+	assert_null(notice_head_find_pass(&h, &three.id));
 	notice_head_free(&h);
 }
 

@@ -55,7 +55,7 @@ static void put(size_t copy, int n)
 
 static void assert_remembers(const char *expected)
 {
-	struct addresses a = remembered_read("a");
+	struct addresses a = remembered_load_addresses("a");
 	char text[ADDR_TEXT_MAX];
 
 	assert_int_equal(a.n, 1);
@@ -94,9 +94,9 @@ TEST(only_an_answer_of_the_name_server_replaces_a_copy)
 
 	for (size_t copy = 0; copy < COPIES; copy++)
 		put(copy, 1);
-	remembered_write("a", &a, false);
+	remembered_save_addresses("a", &a, false);
 	assert_remembers("127.0.0.1");
-	remembered_write("a", &a, true);
+	remembered_save_addresses("a", &a, true);
 	assert_remembers("127.0.0.9");
 }
 
@@ -108,8 +108,8 @@ TEST(an_address_that_the_name_has_gained_is_remembered)
 
 	for (size_t copy = 0; copy < COPIES; copy++)
 		put(copy, 1);
-	remembered_write("a", &a, true);
-	assert_int_equal(remembered_read("a").n, 2);
+	remembered_save_addresses("a", &a, true);
+	assert_int_equal(remembered_load_addresses("a").n, 2);
 }
 
 TEST(eight_addresses_of_each_family_are_remembered_in_order)
@@ -120,8 +120,8 @@ TEST(eight_addresses_of_each_family_are_remembered_in_order)
 		a.v[i].family = i < 8 ? ADDR_V6 : ADDR_V4;
 		memset(a.v[i].ip, 200 + (int)i, i < 8 ? 16 : 4);
 	}
-	remembered_write("a", &a, true);
-	back = remembered_read("a");
+	remembered_save_addresses("a", &a, true);
+	back = remembered_load_addresses("a");
 	assert_int_equal(back.n, a.n);
 	for (size_t i = 0; i < a.n; i++)
 		assert_true(addr_same_host(&back.v[i], &a.v[i]));

@@ -283,11 +283,11 @@ TEST(a_seed_has_left_an_address_once_its_name_leads_to_a_seed_elsewhere)
 		while (lookup_doubt(seed.host) == ERR_TIMEOUT);
 		if (steps[i].authenticates)
 			lookup_confirm(seed.host, &first, false);
-		assert_int_equal(seed_names_has_left(&seed, &old),
+		assert_int_equal(seed_names_has_moved_from(&seed, &old),
 				 steps[i].has_left);
 	}
 	mark = translated_mark(&seed); /* loopback now leads to it */
 	assert_true(mark >= 0);
-	assert_false(seed_names_has_left(&seed, &old));
+	assert_false(seed_names_has_moved_from(&seed, &old));
 	sock_close(mark);
 }

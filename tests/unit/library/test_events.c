@@ -34,8 +34,8 @@ static int end(void **state)
 
 static void tell(struct sub_event e)
 {
-	sub_put(events_sub(q), &e);
-	sub_notify(events_sub(q));
+	sub_put(events_subscription(q), &e);
+	sub_notify(events_subscription(q));
 	batch_release(e.batch);
 }
 
@@ -69,7 +69,7 @@ TEST_WITH(full_queue_yields_every_message_and_gap_in_order, begin, end)
 {
 	assert_false(is_readable());
 	tell(messages(1, 20));
-	assert_int_equal(sub_level(events_sub(q)), SUB_FULL);
+	assert_int_equal(sub_level(events_subscription(q)), SUB_FULL);
 	tell(messages(21, 30));
 	tell((struct sub_event){ .kind = SUB_GAP, .range = { run, 31, 40 } });
 	for (uint64_t seq = 1; seq <= 30; seq++)
@@ -116,7 +116,7 @@ static void put_as_waiter(uint64_t first, uint64_t last)
 {
 	struct sub_event e = messages(first, last);
 
-	sub_put(events_sub(q), &e);
+	sub_put(events_subscription(q), &e);
 	batch_release(e.batch);
 }
 
@@ -139,7 +139,7 @@ TEST_WITH(a_waiter_takes_a_lone_message_without_the_descriptor, begin, end)
 {
 	bool was_readable = true;
 
-	events_observe(q, note_readable, &was_readable);
+	events_set_delivery_callback(q, note_readable, &was_readable);
 	put_as_waiter(1, 1);
 	take_message(1);
 	assert_false(was_readable);

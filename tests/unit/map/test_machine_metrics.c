@@ -15,7 +15,7 @@ TEST(malformed_and_later_vitals_are_ignored)
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct buf b = { 0 };
 
-		vitals_write(vitals_read(rows[i][0], strlen(rows[i][0])), &b);
+		vitals_write(vitals_decode(rows[i][0], strlen(rows[i][0])), &b);
 		assert_string_equal(buf_said(&b), rows[i][1]);
 		buf_free(&b);
 	}
@@ -31,7 +31,7 @@ TEST(a_members_troubles_cannot_forge_a_metric)
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct buf b = { 0 };
 
-		vitals_put_troubles(rows[i], "m", &b);
+		vitals_print_failing_queues(rows[i], "m", &b);
 		assert_string_equal(
 			buf_said(&b),
 			"seedpeer_post_queue_trouble{machine=\"m\",name=\"a\","
@@ -44,7 +44,7 @@ static bool has(enum member_state state, const struct answer *a,
 		const char *text)
 {
 	struct member_record record = { .about = "a", .state = state };
-	struct surveyed row = { &record, a };
+	struct surveyed_machine row = { &record, a };
 	struct buf b = { 0 };
 	bool found;
 

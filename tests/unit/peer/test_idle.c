@@ -24,8 +24,9 @@ TEST(verdict_at_the_timeout)
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
 		for (int counts = 0; counts < 2; counts++)
 			assert_int_equal(
-				idle_judge(rows[i].linked, rows[i].heard,
-					   rows[i].fetching, rows[i].stalled,
-					   counts),
+				idle_decide_timeout(rows[i].linked,
+						    rows[i].heard,
+						    rows[i].fetching,
+						    rows[i].stalled, counts),
 				counts ? rows[i].counting : rows[i].plain);
 }

@@ -37,6 +37,6 @@ TEST(what_join_does_with_a_key)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		if (key_judge(&rows[i].facts) != rows[i].verdict)
+		if (key_decide_verdict(&rows[i].facts) != rows[i].verdict)
 			fail_msg("row %zu", i);
 }

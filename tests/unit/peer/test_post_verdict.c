@@ -22,7 +22,7 @@ TEST(the_status_of_post_says_whether_to_post_again)
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		assert_int_equal(
-			post_verdict(rows[i][0], rows[i][1], rows[i][2]),
+			post_exit_status(rows[i][0], rows[i][1], rows[i][2]),
 			rows[i][3]);
 }
 

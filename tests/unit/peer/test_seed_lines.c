@@ -25,7 +25,7 @@ static void becomes(const char *before, const char *hosts, const char *after)
 	read_config(&old, before);
 	buf_reset(&text);
 	buf_str(&text, before);
-	seed_lines_name(&old, &wanted);
+	seed_lines_assign_names(&old, &wanted);
 	seed_lines_replace(&text, &old, &wanted, &out);
 	assert_string_equal(buf_text(&out), after);
 	buf_free(&text);

@@ -17,8 +17,8 @@ TEST(only_status_0_without_a_stop_is_a_success)
 	};
 	char text[WORKER_TEXT_MAX];
 
-	assert_null(worker_failure(&(struct spawn_end){ 0 }, text));
+	assert_null(worker_failure_reason(&(struct spawn_end){ 0 }, text));
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
-		assert_string_equal(worker_failure(&rows[i].end, text),
+		assert_string_equal(worker_failure_reason(&rows[i].end, text),
 				    rows[i].why);
 }

@@ -26,9 +26,9 @@ TEST(a_reference_has_one_spelling)
 
 TEST(only_the_last_piece_is_short)
 {
-	assert_int_equal(file_pieces(0), 0);
-	assert_int_equal(file_pieces(PIECE_BYTES), 1);
+	assert_int_equal(file_piece_count(0), 0);
+	assert_int_equal(file_piece_count(PIECE_BYTES), 1);
 	assert_int_equal(file_piece_size(PIECE_BYTES + 1, 1), 1);
 	assert_int_equal(file_piece_size(FILE_BYTES_MAX, 0), PIECE_BYTES);
-	assert_int_equal(file_list_size(FILE_BYTES_MAX), 1 << 20);
+	assert_int_equal(file_piece_list_bytes(FILE_BYTES_MAX), 1 << 20);
 }

@@ -22,7 +22,7 @@ static void expect(const char *list, const char *entries, const char *word)
 	for (const char *c = entries; *c != '\0'; c++)
 		buf_char(&b, *c == '|' ? '\0' : *c);
 	if (mirror_open(bytes_of(&b), &x))
-		why = mirror_check(x, &name);
+		why = mirror_validate_entries(x, &name);
 	buf_free(&b);
 	if (strstr(why != NULL ? why : "good", word) == NULL)
 		fail_msg("%.60s: %s", entries, why != NULL ? why : "good");
@@ -86,8 +86,8 @@ TEST(a_changed_or_shortened_list_is_no_index)
 	struct buf b = { 0 };
 
 	mirror_add_head(&b, bytes(PART PART));
-	assert_int_equal(mirror_entries_at((struct bytes){ (void *)b.data,
-							   MIRROR_HEAD_MAX }),
+	assert_int_equal(mirror_entries_offset((struct bytes){
+				 (void *)b.data, MIRROR_HEAD_MAX }),
 			 b.len);
 	for (size_t i = 0; i < b.len; i++) {
 		assert_false(
@@ -115,7 +115,9 @@ TEST(only_keys_of_the_exact_shape_are_parts)
 	};
 
 	assert_int_equal(
-		mirror_folder_of(text_of("file~m/@part/A_1-" HEX "-1")), 6);
+		mirror_folder_key_length(text_of("file~m/@part/A_1-" HEX "-1")),
+		6);
 	for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-		assert_int_equal(mirror_folder_of(text_of(others[i])), 0);
+		assert_int_equal(mirror_folder_key_length(text_of(others[i])),
+				 0);
 }

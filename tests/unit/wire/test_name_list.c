@@ -29,7 +29,8 @@ TEST(a_name_needs_a_key_of_its_own_lines)
 				      "\ntill22 " A "\n" LONGEST " " B));
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
-		assert_int_equal(name_list_claim(&l, rows[i].name, rows[i].key),
+		assert_int_equal(name_list_check_reservation(&l, rows[i].name,
+							     rows[i].key),
 				 rows[i].claim);
 	name_list_free(&l);
 }
@@ -49,7 +50,8 @@ TEST(blanks_comments_and_line_ends_do_not_matter)
 		struct name_list l =
 			name_list_parse(texts[i], strlen(texts[i]));
 
-		assert_int_equal(name_list_claim(&l, "x", A), NAME_PROVEN);
+		assert_int_equal(name_list_check_reservation(&l, "x", A),
+				 NAME_PROVEN);
 		assert_int_equal(l.count, 1);
 		assert_true(name_list_has_key(&l, A));
 		assert_false(name_list_has_key(&l, B) ||
@@ -88,8 +90,9 @@ TEST(a_fault_closes_all_names)
 		assert_non_null(l.fault);
 		assert_non_null(strstr(l.fault, rows[i].fault));
 		assert_int_equal(l.line, rows[i].line);
-		assert_int_equal(name_list_claim(&l, "x", A), NAME_UNPROVEN);
-		assert_int_equal(name_list_claim(&l, "other", A),
+		assert_int_equal(name_list_check_reservation(&l, "x", A),
+				 NAME_UNPROVEN);
+		assert_int_equal(name_list_check_reservation(&l, "other", A),
 				 NAME_UNPROVEN);
 		name_list_free(&l);
 	}

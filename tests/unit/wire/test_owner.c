@@ -19,7 +19,7 @@ static bool is_genuine(struct bytes all)
 {
 	struct record r;
 
-	return record_next(&all, &r) && owner_has_sealed(&r);
+	return record_next(&all, &r) && owner_verify_record(&r);
 }
 
 TEST(a_key_is_owned_if_its_third_word_looks_like_an_id)
@@ -70,13 +70,13 @@ TEST(an_owner_has_only_the_keys_with_exactly_its_name)
 {
 	struct owner o = owner_from(0);
 
-	assert_true(owner_has(&o.name, text_of(OWNED "a")));
-	assert_true(owner_has(&o.name, text_of("file~" OWNED "a")));
-	assert_false(owner_has(&o.name, text_of(OWNER_NAME)));
-	assert_false(owner_has(&o.name, text_of(OWNER_NAME "0.a")));
-	assert_false(owner_has(
+	assert_true(owner_owns_key(&o.name, text_of(OWNED "a")));
+	assert_true(owner_owns_key(&o.name, text_of("file~" OWNED "a")));
+	assert_false(owner_owns_key(&o.name, text_of(OWNER_NAME)));
+	assert_false(owner_owns_key(&o.name, text_of(OWNER_NAME "0.a")));
+	assert_false(owner_owns_key(
 		&o.name, text_of("seedpeer.owner.spk1-v6ps2j3sga1cxg2ckpd.a")));
-	assert_false(owner_has(
+	assert_false(owner_owns_key(
 		&o.name,
 		text_of("seedpeer.owner.spk1-V6ps2j3sga1cxg2ckpd4.a")));
 }
@@ -96,7 +96,7 @@ TEST(the_name_and_the_seal_match_the_test_vector)
 	r = first_record(bytes_of(&b));
 	assert_hex(hash_of(b.data, b.len).b, HASH_BYTES,
 		   "061a26e039b0483ce2ae2ad487c46ac6");
-	owner_seal(&o, &r, &seal);
+	owner_sign_record(&o, &r, &seal);
 	assert_hex(seal.data, seal.len,
 		   "000000000000000000020000000060243a"
 		   "391e1cc7f2f8a4c9fba4fab15e567ffc"
@@ -164,11 +164,12 @@ TEST(only_an_owned_record_takes_a_seal_and_only_one)
 	rest = bytes_of(&b);
 	assert_true(records_are_valid(rest));
 	assert_true(record_next(&rest, &r) && !r.sealed &&
-		    !record_is_stray(&r));
-	assert_true(record_next(&rest, &r) && record_is_stray(&r));
-	assert_true(record_next(&rest, &r) && r.sealed && !record_is_stray(&r));
+		    !record_is_unstorable(&r));
+	assert_true(record_next(&rest, &r) && record_is_unstorable(&r));
+	assert_true(record_next(&rest, &r) && r.sealed &&
+		    !record_is_unstorable(&r));
 	assert_int_equal(record_size(&r), r.encoded.n + 113);
-	assert_true(record_next(&rest, &r) && record_is_stray(&r));
+	assert_true(record_next(&rest, &r) && record_is_unstorable(&r));
 	assert_int_equal(rest.n, 0);
 	buf_free(&b);
 }
@@ -197,7 +198,7 @@ TEST(a_machine_with_the_stored_key_of_a_file_is_stray)
 
 		add_record(&b, rows[i].key, rows[i].version, rows[i].size);
 		r = first_record(bytes_of(&b));
-		assert_int_equal(record_is_stray(&r), rows[i].stray);
+		assert_int_equal(record_is_unstorable(&r), rows[i].stray);
 		buf_free(&b);
 	}
 }

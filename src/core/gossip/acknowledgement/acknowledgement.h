@@ -43,9 +43,9 @@ void sync_tick(struct step *s);
 /* Adds the run to the resend queue if it is this daemon's and has
  * unacknowledged messages. Call it after storing messages. */
 void resend_queue_watch(struct step *s, struct origin *r);
-void resend_queue_forget(struct step *s, struct origin *r);
+void resend_queue_remove_run(struct step *s, struct origin *r);
 /* Marks the run's messages up to `seq` as acknowledged. */
-void resend_queue_release(struct step *s, struct origin *r, uint64_t seq);
+void resend_queue_acknowledge(struct step *s, struct origin *r, uint64_t seq);
 /* Handles this daemon's own messages when they come back after the journal has
  * lost them: they count as acknowledged, or are queued again. Call it before
  * storing them. `slot` is LINK_NONE if a local client has supplied them. */
@@ -77,7 +77,7 @@ link_set outage_fetchers(const struct step *s);
 
 /* Measures each run's backlog after an outage: this daemon's unacknowledged
  * messages, and others' messages that arrived since since_ms. */
-void handover_begin(struct step *s, int64_t since_ms);
+void handover_measure_backlog(struct step *s, int64_t since_ms);
 /* Decides which backlogs are not announced to a new link yet. Call it before
  * the store is announced to the link. */
 void handover_link_up(struct step *s, uint8_t slot, link_set outside);
@@ -87,7 +87,7 @@ void handover_on_have(struct step *s, uint8_t slot,
 /* Announces the backlog to another neighbor if the one that was fetching it is
  * gone or slow. Call it before sending the next Look, or that would count as
  * unanswered. */
-void handover_replace_carrier(struct step *s, link_set outside);
+void handover_replace_slow_link(struct step *s, link_set outside);
 void handover_tick(struct step *s);
 int64_t handover_deadline(const struct step *s);
 

@@ -66,8 +66,8 @@ struct budget {
 };
 /* Returns as many of the messages first .. last as the store entry holds and
  * *left allows, and deducts them from *left. The entry must hold `first`. */
-struct slice gossip_take(const struct stored *e, uint64_t first, uint64_t last,
-			 struct budget *left);
+struct slice gossip_slice_within_budget(const struct stored *e, uint64_t first,
+					uint64_t last, struct budget *left);
 /* Resends the leading messages of *what that are in one store entry, and
  * deducts them from *left. Returns their number, or 0 if the first is not
  * stored. */
@@ -85,8 +85,8 @@ void identity_reuse_on_ages(struct step *s, uint8_t slot,
 /* Returns whether the run has the neighbor's address, and its incarnation or a
  * later one. The neighbor needs the ages of such runs to detect a reused
  * identity. */
-bool identity_reuse_concerns(const struct step *s, uint8_t slot,
-			     const struct origin *r);
+bool identity_reuse_affects_link(const struct step *s, uint8_t slot,
+				 const struct origin *r);
 /* Handles a message that arrived with a known seq but another body. If that
  * confirms a suspected reuse of this peer's identity, its run gets a new
  * incarnation. */

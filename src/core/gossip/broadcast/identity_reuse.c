@@ -113,8 +113,8 @@ void identity_reuse_on_ages(struct step *s, uint8_t slot,
 		change_incarnation(s, used, (struct span){ 1, 0 });
 }
 
-bool identity_reuse_concerns(const struct step *s, uint8_t slot,
-			     const struct origin *r)
+bool identity_reuse_affects_link(const struct step *s, uint8_t slot,
+				 const struct origin *r)
 {
 	const struct identity *id = &s->n->links[slot].info.id;
 

@@ -45,8 +45,8 @@ void gossip_send(struct step *s, link_set to, const struct slice *v,
 	e->send.hops = hops;
 }
 
-struct slice gossip_take(const struct stored *e, uint64_t first, uint64_t last,
-			 struct budget *left)
+struct slice gossip_slice_within_budget(const struct stored *e, uint64_t first,
+					uint64_t last, struct budget *left)
 {
 	struct slice v = { e->v.batch, first, first };
 
@@ -69,7 +69,7 @@ uint64_t gossip_resend(struct step *s, link_set to, const struct origin *r,
 
 	if (e == NULL)
 		return 0;
-	v = gossip_take(e, what->first, what->last, left);
+	v = gossip_slice_within_budget(e, what->first, what->last, left);
 	if (v.last >= v.first)
 		gossip_send(s, to, &v, FRAME_RECOVERY, e->came.hops);
 	return v.last + 1 - v.first;

@@ -52,7 +52,7 @@ void evicted_runs_say(const struct step *s, uint8_t slot, struct msg_have *m)
 	m->says_gone = !looked || gone_ms != STORE_NOTHING_GONE;
 	if (!looked || !m->says_gone)
 		return;
-	m->gone_ms = larger((uint64_t)ages_since(s, gone_ms), 1);
+	m->gone_ms = larger((uint64_t)ages_elapsed_ms(s, gone_ms), 1);
 }
 
 void evicted_runs_on_have(struct step *s, uint8_t slot,

@@ -9,19 +9,20 @@
  * not `dated`, and is owed from its first live message on (R16). */
 #include "core/gossip/loss_reports/loss_reports.h"
 
-uint64_t guarantee_start(const struct gossip *g, const struct origin *r,
-			 int64_t since_ms)
+uint64_t guarantee_last_seq_before(const struct gossip *g,
+				   const struct origin *r, int64_t since_ms)
 {
-	int64_t ms = downtimes_rewind(&g->guarantee.downtimes, since_ms);
+	int64_t ms = downtimes_to_node_time(&g->guarantee.downtimes, since_ms);
 
-	return larger(timeline_before(&r->timeline, ms),
+	return larger(timeline_last_seq_before(&r->timeline, ms),
 		      since_ms >= g->guarantee.since_ms ? r->start : 0);
 }
 
-enum claim guarantee_claim(const struct gossip *g, const struct origin *r,
-			   int64_t since_ms, struct span *v)
+enum claim guarantee_classify_span(const struct gossip *g,
+				   const struct origin *r, int64_t since_ms,
+				   struct span *v)
 {
-	uint64_t start = guarantee_start(g, r, since_ms);
+	uint64_t start = guarantee_last_seq_before(g, r, since_ms);
 	uint64_t edge = v->first <= start ? start : r->undated;
 
 	if (v->first > edge)
@@ -37,7 +38,8 @@ bool guarantee_is_audited(const struct step *s, const struct origin *r)
 
 /* --- messages that count as seen although they never arrived --- */
 
-void guarantee_note_absent(struct step *s, struct origin *r, struct span v)
+void guarantee_mark_never_received(struct step *s, struct origin *r,
+				   struct span v)
 {
 	/* Drop the oldest span if the set is full. Otherwise ranges_add would
 	 * merge two spans, and mark messages as absent that did arrive. */
@@ -64,13 +66,15 @@ bool guarantee_reopen(struct origin *r, uint64_t first, uint64_t last)
 void guarantee_give_up(struct step *s, struct origin *r, struct span v)
 {
 	struct gossip *g = s->g;
-	uint64_t start = larger(guarantee_start(g, r, g->guarantee.since_ms),
-				r->undated);
+	uint64_t start =
+		larger(guarantee_last_seq_before(g, r, g->guarantee.since_ms),
+		       r->undated);
 
-	guarantee_note_absent(s, r, v);
+	guarantee_mark_never_received(s, r, v);
 	unsaved_note_lost(&g->store.unsaved, ++g->store.unsaved.rows);
 	if (r->held.n == 0)
-		store_note_gone(&g->store, timeline_head(&r->timeline).ms);
+		store_note_gone(&g->store,
+				timeline_newest_stamp(&r->timeline).ms);
 	v.first = larger(v.first, start + 1);
 	if (v.first > v.last)
 		return;

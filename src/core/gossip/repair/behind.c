@@ -33,7 +33,8 @@ static uint64_t estimate_bytes_between(const struct step *s,
 {
 	const struct store *store = &s->g->store;
 
-	if (r->held_newest == NULL || last <= seq || !trail_is_possible(s))
+	if (r->held_newest == NULL || last <= seq ||
+	    !trail_store_is_large_enough(s))
 		return 0;
 	return MIN(last - seq, store->count_max) *
 	       larger(mean_message_size(r->held_newest),
@@ -76,7 +77,7 @@ int64_t behind_patience_ms(const struct step *s, const struct origin *r,
 	int64_t ms = pull_ask_after(s->n);
 	uint64_t lag = lag_in_bytes(s, r);
 
-	if (!trail_is_possible(s))
+	if (!trail_store_is_large_enough(s))
 		return ms;
 	if (announced ? r->fetched : parent_is_slow(s, r, lag))
 		return 0;

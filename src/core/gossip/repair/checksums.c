@@ -79,7 +79,7 @@ static uint64_t hash_spans(uint64_t h, const struct ranges *l, uint64_t above)
  * in no checksum, and so are announced in both directions. */
 static bool is_run_complete(const struct origin *r)
 {
-	uint64_t head = timeline_head(&r->timeline).seq;
+	uint64_t head = timeline_newest_stamp(&r->timeline).seq;
 	struct span gap;
 
 	return r->dated && head > 0 && !ranges_gap(&r->covered, 1, head, &gap);
@@ -89,12 +89,12 @@ static void add_run_to_checksums(const struct step *s, struct bucket *b,
 				 const struct origin *r, uint64_t round)
 {
 	const struct addr *a = &r->id.addr;
-	uint64_t head = timeline_head(&r->timeline).seq, h;
+	uint64_t head = timeline_newest_stamp(&r->timeline).seq, h;
 
 	h = le64toh(hash_keyed(htole64(round), a->ip, sizeof a->ip));
 	h = hash_two_words(hash_two_words(h, a->family, a->port),
 			   r->id.incarnation, head);
-	if (ages_names(s, r))
+	if (ages_should_announce_run(s, r))
 		b->held ^= hash_spans(h, &r->held, 0);
 	b->seen ^= hash_spans(h, &r->absent, r->skipped);
 }
@@ -148,7 +148,7 @@ static struct buckets split_differing_buckets(struct step *s, uint8_t slot,
 		if (b == NULL)
 			continue;
 		r->summed &= (link_set)~link_bit(slot);
-		if (v != NULL && b->seen != 0 && ages_names(s, r))
+		if (v != NULL && b->seen != 0 && ages_should_announce_run(s, r))
 			v[n++] = r->id.incarnation;
 	}
 	if (n > 0)
@@ -185,7 +185,7 @@ static void send_next_checksums(struct step *s, uint8_t slot,
 		if (b == NULL || !is_run_complete(r))
 			continue;
 		add_run_to_checksums(s, b, r, w->round);
-		if (!identity_reuse_concerns(s, slot, r))
+		if (!identity_reuse_affects_link(s, slot, r))
 			r->summed |= link_bit(slot);
 	}
 	send_buckets(s, slot, next, m);

@@ -40,7 +40,7 @@ static bool skip_old_messages(struct step *s, const struct range *v)
 	if (r == NULL || r->dated)
 		return false;
 	r->start = larger(r->start, v->last);
-	ages_skip(s, r, v->last);
+	ages_skip_messages_up_to(s, r, v->last);
 	return true;
 }
 

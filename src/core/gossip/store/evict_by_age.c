@@ -1,9 +1,9 @@
 /* Evicts messages that are over a week old before any others, oldest first.
  * Otherwise many small runs of the past would crowd out the current one.
  *
- * Ages come from ages_existed, so a wrong wall clock cannot raise them.
- * Messages become stale slowly, so a full store searches for them only every
- * SEARCH_MS. */
+ * Ages come from ages_earliest_known_time, so a wrong wall clock cannot raise
+ * them. Messages become stale slowly, so a full store searches for them only
+ * every SEARCH_MS. */
 #include "core/gossip/store/retention.h"
 #include "core/gossip/loss_reports/loss_reports.h"
 
@@ -36,7 +36,7 @@ static int64_t stale_entry_time(const struct step *s, const struct origin *r)
 	    store_is_recent(&s->g->store, e, e->v.last, NULL))
 		return NOT_STALE;
 	last = (struct slice){ e->v.batch, e->v.last, e->v.last };
-	ms = ages_existed(s->g, s->now, &last, e->came.at_ms);
+	ms = ages_earliest_known_time(s->g, s->now, &last, e->came.at_ms);
 	return s->now - ms > STALE_MS ? ms : NOT_STALE;
 }
 

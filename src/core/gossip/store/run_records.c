@@ -19,8 +19,8 @@ void run_records_drop_messages(struct step *s, struct origin *r)
 	/* Clear the duplicate filter, or it would reject the dropped messages
 	 * if they are needed again. */
 	dedup_clear(&s->g->dedup);
-	gap_audit_forget(s, r);
-	resend_queue_forget(s, r);
+	gap_audit_remove_run(s, r);
+	resend_queue_remove_run(s, r);
 	have_forget_run(s, r);
 	store_drop_run(&s->g->store, r);
 }
@@ -38,7 +38,8 @@ static void drop_run_record(struct step *s, struct origin *r)
 		pull_lost(s, r, gap.first, gap.last);
 		from = gap.last + 1;
 	}
-	store_note_unnamed(&s->g->store, timeline_head(&r->timeline).ms);
+	store_note_unnamed(&s->g->store,
+			   timeline_newest_stamp(&r->timeline).ms);
 	s->g->retired_loss = larger(s->g->retired_loss, r->loss_revision);
 	s->g->retired_ms = MAX(s->g->retired_ms, r->active_ms);
 	run_records_drop_messages(s, r);

@@ -15,7 +15,7 @@ void unsaved_note_run(struct unsaved *u, struct origin *r)
 	u->pressing = true;
 }
 
-void unsaved_unlist(struct unsaved *u, struct origin *r)
+void unsaved_mark_run_clean(struct unsaved *u, struct origin *r)
 {
 	if (r->unsaved_prev != NULL)
 		DL_DELETE2(u->runs, r, unsaved_prev, unsaved_next);
@@ -26,7 +26,7 @@ void unsaved_unlist(struct unsaved *u, struct origin *r)
 
 void unsaved_drop_run(struct unsaved *u, struct origin *r)
 {
-	unsaved_unlist(u, r);
+	unsaved_mark_run_clean(u, r);
 	if (r->saved)
 		buf_add(&u->dropped_runs, &r->id, sizeof r->id);
 	r->saved = false;

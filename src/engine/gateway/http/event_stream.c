@@ -65,7 +65,8 @@ static bool position_from_event_id(struct feed_reader *f, const char *id,
 		return false;
 	if ((int64_t)started_ms < f->started_ms)
 		f->started_ms = (int64_t)started_ms;
-	return run == f->run || journal_locate(f->me->journal, run, position);
+	return run == f->run ||
+	       journal_translate_position(f->me->journal, run, position);
 }
 
 static void seek_to_event_id(struct feed_reader *f, const char *last_id)

@@ -66,7 +66,7 @@ static void start_snapshot(struct api *api, bool all)
 static void add_member_list_json(struct buf *b, const struct snapshot *list)
 {
 	buf_str(b, "{\"members\":");
-	snapshot_array(b, list, 0);
+	snapshot_append_json_array(b, list, 0);
 	buf_fmt(b, ",\"incomplete\":%s}\n",
 		list->doubt != NULL ? "true" : "false");
 }

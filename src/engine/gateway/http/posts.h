@@ -18,7 +18,7 @@ enum post_state {
 	POST_FAILED /* the message was not published */
 };
 
-struct post {
+struct publish_item {
 	enum post_state state;
 	/* A static text that says why the message waits or has failed. */
 	const char *obstacle;
@@ -35,25 +35,27 @@ struct post {
 	bool clock_off;
 	/* The remaining fields are private to this module. */
 	bool released;
-	struct post *next;
+	struct publish_item *next;
 	struct line line;
 	char bytes[];
 };
 
-struct posts;
+struct publish_queue;
 
 /* Creates the queue of messages, or returns NULL if memory runs out. The worker
- * writes to the eventfd wake_fd when posts_step should be called. */
-struct posts *posts_new(struct member *me, struct pool *pool, int wake_fd);
+ * writes to the eventfd wake_fd when publish_queue_step should be called. */
+struct publish_queue *publish_queue_new(struct member *me, struct pool *pool,
+					int wake_fd);
 /* Frees the queue and its messages, after the pool was joined. Accepts NULL. */
-void posts_free(struct posts *s);
+void publish_queue_free(struct publish_queue *s);
 /* Queues a copy of a validated message. Returns NULL if memory runs out. */
-struct post *posts_add(struct posts *s, const struct line *line);
+struct publish_item *publish_queue_add(struct publish_queue *s,
+				       const struct line *line);
 /* Lets the next step free the message. A waiting one is then never
  * published. */
-void post_release(struct post *p);
+void publish_queue_release(struct publish_item *p);
 /* Advances all queued messages. If it returns true, some remain: call it again
  * when the node or the journal changes, and several times a second. */
-bool posts_step(struct posts *s, bool stopping);
+bool publish_queue_step(struct publish_queue *s, bool stopping);
 
 #endif

@@ -11,11 +11,12 @@
 struct request {
 	struct http_task task; /* first, so that a task casts to its request */
 	struct api *api;
-	struct post *post; /* the message; NULL once the request is answered */
+	struct publish_item
+		*post; /* the message; NULL once the request is answered */
 	int64_t deadline_ms;
 };
 
-static void add_receipt(struct buf *b, const struct post *p)
+static void add_receipt(struct buf *b, const struct publish_item *p)
 {
 	buf_fmt(b,
 		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
@@ -36,7 +37,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 			 bool last)
 {
 	struct request *r = (void *)task;
-	struct post *p = r->post;
+	struct publish_item *p = r->post;
 	bool expired = last || clock_ms() >= r->deadline_ms;
 
 	if (p->state == POST_ACKNOWLEDGED)
@@ -49,7 +50,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 			   ACKS_UNCONFIRMED);
 	else
 		return false;
-	post_release(p);
+	publish_queue_release(p);
 	r->post = NULL;
 	return true;
 }
@@ -59,7 +60,7 @@ static void release_request(struct http_task *task)
 	struct request *r = (void *)task;
 
 	if (r->post != NULL)
-		post_release(r->post);
+		publish_queue_release(r->post);
 	r->api->requests--;
 	free(r);
 }
@@ -68,7 +69,8 @@ static void start_publish_request(struct api *api, const struct line *line,
 				  struct http_answer *a)
 {
 	struct request *r = malloc(sizeof *r);
-	struct post *post = r != NULL ? posts_add(api->posts, line) : NULL;
+	struct publish_item *post =
+		r != NULL ? publish_queue_add(api->posts, line) : NULL;
 
 	if (post == NULL) {
 		free(r);

@@ -124,7 +124,7 @@ void api_subscribe(struct api *api, const struct http_request *q,
 		id = p.last_id;
 	if (fault != NULL)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
-	else if (!api_takes_stream(api, q))
+	else if (!api_has_room_for_stream(api, q))
 		http_error(a, HTTP_UNAVAILABLE, "unavailable",
 			   "too many streams are open");
 	else

@@ -71,7 +71,7 @@ enum err token_read(const char *path, struct hash *out, struct buf *why)
 	return e;
 }
 
-const char *token_fault(const struct hash *token, const char *header)
+const char *token_refusal_reason(const struct hash *token, const char *header)
 {
 	struct hash given;
 

@@ -9,6 +9,6 @@ enum err MUST_CHECK token_read(const char *path, struct hash *out,
 			       struct buf *why);
 /* Returns the reason to refuse this Authorization header, or NULL to accept it.
  * `header` is NULL if the request has none. */
-const char *token_fault(const struct hash *token, const char *header);
+const char *token_refusal_reason(const struct hash *token, const char *header);
 
 #endif

@@ -181,7 +181,7 @@ static void start_values_request(struct api *api,
 				 struct http_answer *a)
 {
 	bool follows = request->action == VALUE_FOLLOW;
-	bool room = follows ? api_takes_stream(api, head)
+	bool room = follows ? api_has_room_for_stream(api, head)
 			    : api->requests < API_REQUESTS_MAX;
 	struct request *q = room ? malloc(sizeof *q) : NULL;
 

@@ -16,7 +16,7 @@ void hub_unlock_values(struct hub *h) UNCHECKED
 	mutex_unlock(&h->mu);
 }
 
-void hub_spread_values(struct hub *h)
+void hub_broadcast_values(struct hub *h)
 {
 	hub_step(h, &(struct event){ .kind = EV_VALUES });
 }

@@ -19,8 +19,8 @@ void commands_predict(const struct config *c, const char *config_path,
 	struct launcher l = { .same_user = service_user_is_current() };
 	struct buf path = { 0 };
 
-	buf_fmt(&path, "%s:" SERVICE_PATH, launcher_self().path);
-	if (!absolute_only && !(outside && service_changes_lookup())) {
+	buf_fmt(&path, "%s:" SERVICE_PATH, launcher_for_this_process().path);
+	if (!absolute_only && !(outside && service_overrides_path_or_cwd())) {
 		l.path = buf_text(&path);
 		l.directories = ".:/";
 	}

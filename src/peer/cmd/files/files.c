@@ -116,7 +116,7 @@ static void warn_if_folder_index(int content)
 	uint8_t head[MIRROR_HEAD_MAX] = { 0 };
 
 	(void)!pread(content, head, sizeof head, 0);
-	if (mirror_entries_at((struct bytes){ head, sizeof head }) > 0)
+	if (mirror_entries_offset((struct bytes){ head, sizeof head }) > 0)
 		complain("peer: warning: this is only the index of a folder; "
 			 "use download --mirror NAME FOLDER\n");
 }

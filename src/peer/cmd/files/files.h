@@ -29,7 +29,7 @@ struct value_result upload_await_copy(struct file_call *f);
 int download(struct file_call *f, const struct options *o,
 	     struct value_result *r);
 /* Appends the table of `peer files`. */
-void file_table(struct buf *b, struct value_client *c, struct bytes records,
-		const struct options *o);
+void format_file_table(struct buf *b, struct value_client *c,
+		       struct bytes records, const struct options *o);
 
 #endif

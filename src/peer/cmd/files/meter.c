@@ -77,7 +77,7 @@ static void draw_progress_line(int stage, uint64_t done, uint64_t total)
 			stage == FILE_COPYING ? ", syncing " : ", verifying ");
 	else
 		buf_fmt(&line, ", %s/s ", size_text(meter.rate).s);
-	query_show(buf_said(&line));
+	query_show_progress_line(buf_said(&line));
 	meter.shown = true;
 	buf_free(&line);
 }
@@ -104,13 +104,13 @@ static int show_progress(void *pass, int stage, uint64_t done, uint64_t total)
 void meter_erase(void)
 {
 	if (meter.shown)
-		query_show("");
+		query_show_progress_line("");
 }
 
 static void announce_wait(const void *options)
 {
 	meter_erase();
-	waiting_announce(options);
+	waiting_print_notice(options);
 }
 
 void meter_begin(struct file_call *f, const struct options *o)

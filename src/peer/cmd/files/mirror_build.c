@@ -90,7 +90,7 @@ static bool has_matching_file(struct mirror_build *b, int folder,
 	if (same && e->type == MIRROR_SMALL)
 		same = file_content_equals(fd, e->data, (size_t)ref.size);
 	else if (same && st.st_mtim.tv_nsec != mtime_seal_ns(&ref))
-		same = mirror_identify(fd, &ref, NULL) &&
+		same = mirror_compute_file_id(fd, &ref, NULL) &&
 		       digest_equal(ref.id, e->ref.id);
 	files_close(fd);
 	return same;
@@ -117,7 +117,7 @@ static void sum_needed_space(struct build_needs *n, int to, int old)
 		n->bytes += n->block;
 		n->inodes++;
 	}
-	while (mirror_next(&n->rest, &e) && e.type != MIRROR_END) {
+	while (mirror_next_entry(&n->rest, &e) && e.type != MIRROR_END) {
 		n->bytes += to < 0 ? DIRENT_BYTES + strlen(e.name) : 0;
 		n->content += e.ref.size;
 		if (e.type == MIRROR_FOLDER) {
@@ -215,7 +215,8 @@ static int open_or_make_folder(int parent, const char *name)
 
 	if (fd >= 0 || (errno != ENOENT && errno != ENOTDIR && errno != ELOOP))
 		return fd;
-	if (!tree_erase(parent, name) || mkdirat(parent, name, 0755) != 0)
+	if (!tree_remove_recursive(parent, name) ||
+	    mkdirat(parent, name, 0755) != 0)
 		return -1;
 	return tree_open(parent, name);
 }
@@ -296,7 +297,7 @@ static bool write_file(struct build_walk *w, int to,
 	(void)ensure_newer_mtime(versions, MIRROR_INCOMING, replaced);
 	good = renameat(versions, MIRROR_INCOMING, to, e->name) == 0;
 	if (!good && errno == EISDIR)
-		good = tree_erase(to, e->name) &&
+		good = tree_remove_recursive(to, e->name) &&
 		       renameat(versions, MIRROR_INCOMING, to, e->name) == 0;
 	return good && (!w->repairs || files_sync(to));
 }
@@ -312,7 +313,8 @@ static bool link_or_write_file(struct build_walk *w, int to, int old,
 	if (has_matching_file(w->build, to, e) &&
 	    ensure_newer_mtime(to, e->name, replaced))
 		return true;
-	if (has_matching_file(w->build, old, e) && tree_erase(to, e->name) &&
+	if (has_matching_file(w->build, old, e) &&
+	    tree_remove_recursive(to, e->name) &&
 	    linkat(old, e->name, to, e->name, 0) == 0)
 		return true;
 	return write_file(w, to, e, replaced);
@@ -325,7 +327,7 @@ static bool link_or_write_file(struct build_walk *w, int to, int old,
 static bool delete_unlisted_entry(struct build_walk *w, int folder,
 				  const char *name)
 {
-	if (tree_erase(folder, name))
+	if (tree_remove_recursive(folder, name))
 		return true;
 	if (errno != EACCES && errno != EPERM)
 		return false;
@@ -363,7 +365,7 @@ static bool build_directory(struct build_walk *w, int parent, const char *name,
 	for (struct mirror_entry e; good;) {
 		path->len = length;
 		errno = EIO;
-		good = mirror_next(&w->rest, &e) &&
+		good = mirror_next_entry(&w->rest, &e) &&
 		       delete_unlisted_entries(w, to, &names, &next, &e);
 		if (!good || e.type == MIRROR_END)
 			break;

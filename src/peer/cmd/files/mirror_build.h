@@ -15,7 +15,7 @@
 
 struct mirror_build {
 	struct file_call *call;
-	/* The index to build; it must have passed mirror_check. */
+	/* The index to build; it must have passed mirror_validate_entries. */
 	struct mirror_index index;
 	int versions; /* file descriptor of the directory with all versions */
 	/* Directory names of the installed version ("" if none) and the new

@@ -36,7 +36,7 @@ static int open_or_create_copy(int copies, const char *name)
 {
 	int fd = reopen_for_writing(copies, name);
 
-	if (fd >= 0 || !tree_erase(copies, name))
+	if (fd >= 0 || !tree_remove_recursive(copies, name))
 		return fd;
 	return openat(copies, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
 		      MIRROR_FILE_MODE);
@@ -110,7 +110,7 @@ uint64_t mirror_prune_copies(int versions, struct bytes parts)
 	(void)tree_list(copies, &names);
 	for (size_t i = 0; (name = tree_name_at(&names, i)) != NULL; i++) {
 		if (memmem(parts.at, parts.n, name, strlen(name)) == NULL)
-			(void)tree_erase(copies, name);
+			(void)tree_remove_recursive(copies, name);
 		else if (fstatat(copies, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
 			bytes += (uint64_t)st.st_size;
 	}

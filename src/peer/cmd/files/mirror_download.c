@@ -80,7 +80,7 @@ static bool open_and_lock_destination(struct folder_download *d)
 
 static bool check_index(struct folder_download *d)
 {
-	const char *name, *why = mirror_check(d->build.index, &name);
+	const char *name, *why = mirror_validate_entries(d->build.index, &name);
 
 	if (why != NULL)
 		d->build.result = value_failure(
@@ -136,7 +136,7 @@ static void prune_old_versions(struct mirror_build *b, const char *kept)
 	for (size_t i = 0; (name = tree_name_at(&names, i)) != NULL; i++)
 		if (strcmp(name, b->old) != 0 &&
 		    !is_exempt_from_pruning(name, kept) &&
-		    !tree_erase(b->versions, name))
+		    !tree_remove_recursive(b->versions, name))
 			failure = errno;
 	if (failure != 0)
 		complain("peer: warning: cannot remove an old version "
@@ -218,11 +218,12 @@ static bool install_version(struct folder_download *d)
 	/* Sync the folder first: the previous download may have ended before it
 	 * synced the link `current`. */
 	if (b->versions < 0 || !drop_dangling_link(d) ||
-	    !files_sync(d->folder) || !tree_erase(b->versions, MIRROR_INCOMING))
+	    !files_sync(d->folder) ||
+	    !tree_remove_recursive(b->versions, MIRROR_INCOMING))
 		return false;
 	if (strcmp(b->old, b->new) == 0) {
 		/* Any unfinished build is of a version that was withdrawn. */
-		(void)tree_erase(b->versions, MIRROR_DRAFT);
+		(void)tree_remove_recursive(b->versions, MIRROR_DRAFT);
 		return mirror_build(b);
 	}
 	if (!build_version(b, d->new) ||
@@ -281,7 +282,7 @@ int mirror_download(struct file_call *f, const struct options *o,
 	(void)umask(022);
 	if (open_and_lock_destination(&d) && read_index(&d) &&
 	    install_version(&d)) {
-		(void)tree_erase(b->versions, MIRROR_COPIES);
+		(void)tree_remove_recursive(b->versions, MIRROR_COPIES);
 		*r = d.fetched;
 	} else if (b->result.status != VALUE_OK) {
 		*r = b->result;

@@ -34,7 +34,8 @@ struct value_result mirror_scan(const char *folder, const char *key,
 void mirror_source_free(struct mirror_source *s);
 /* Computes the content ID ref->id from the first ref->size bytes of fd. Returns
  * false and sets errno on failure. `pass` shows progress, and may be NULL. */
-bool mirror_identify(int fd, struct file_ref *ref, struct meter_pass *pass);
+bool mirror_compute_file_id(int fd, struct file_ref *ref,
+			    struct meter_pass *pass);
 /* Returns a failure that names the path, or its end if it is long. */
 struct value_result mirror_failure(enum value_status status, const char *lead,
 				   const char *path, const char *why);

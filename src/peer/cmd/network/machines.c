@@ -30,13 +30,13 @@ int machines_fetch(const struct options *o, struct buf *records)
 
 	profile.wait_ms = needed ? profile.wait_ms : 0;
 	c = value_client_new(&profile, -1);
-	value_client_on_wait(c, waiting_announce, o);
+	value_client_on_wait(c, waiting_print_notice, o);
 	if (c != NULL) {
 		r = value_client_call(
 			c,
 			(struct msg_value_request){ .action = VALUE_MACHINES },
 			records);
-		linked = value_client_link(c)->has_neighbor;
+		linked = value_client_connection(c)->has_neighbor;
 	}
 	value_client_free(c);
 	/* A daemon that was still starting has measured its round-trip time

@@ -200,8 +200,8 @@ static int run_follow_loop(struct follower *f)
 		if (state == WATCH_NO_SEED)
 			return report_no_seed();
 		if (state == WATCH_READY && !f->ready) {
-			size_t n = watch_each(f->watch, NULL, NULL);
-			const char *doubt = watch_doubt(f->watch);
+			size_t n = watch_for_each_member(f->watch, NULL, NULL);
+			const char *doubt = watch_incomplete_reason(f->watch);
 
 			complain("peer: following %zu member%s\n", n,
 				 n == 1 ? "" : "s");

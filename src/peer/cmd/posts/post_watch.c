@@ -18,13 +18,13 @@
  * tuned. */
 #define SPARE_FDS 8
 
-void post_watch_look(struct post_arrivals *a, size_t just_read)
+void post_watch_sample_stdin(struct post_arrivals *a, size_t just_read)
 {
 	int held = 0;
 
 	if (ioctl(STDIN_FILENO, FIONREAD, &held) != 0 || held < 0)
 		held = 0;
-	post_arrivals_note(a, just_read + (size_t)held, clock_ms());
+	post_arrivals_record(a, just_read + (size_t)held, clock_ms());
 }
 
 static void *run_stdin_watcher(void *watch)
@@ -35,7 +35,7 @@ static void *run_stdin_watcher(void *watch)
 
 	do {
 		(void)epoll_wait(w->epoll_fd, &event, 1, LOOK_MS);
-		post_watch_look(w->arrivals, 0);
+		post_watch_sample_stdin(w->arrivals, 0);
 	} while (poll(&stop, 1, REST_MS) <= 0);
 	return NULL;
 }

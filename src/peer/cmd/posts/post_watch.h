@@ -16,8 +16,8 @@ struct post_watch {
 };
 
 /* Records the arrival of new bytes in stdin. `just_read` counts bytes that the
- * caller has read, but not yet consumed with post_arrivals_take. */
-void post_watch_look(struct post_arrivals *a, size_t just_read);
+ * caller has read, but not yet consumed with post_arrivals_consume. */
+void post_watch_sample_stdin(struct post_arrivals *a, size_t just_read);
 /* Starts the thread. If that fails, lines get the time at which they are
  * read. */
 void post_watch_start(struct post_watch *w, struct post_arrivals *a);

@@ -19,22 +19,22 @@
 int command_confirm(struct options *o, const struct published *sent);
 
 /* Fills in the parts of a request that come from the options. */
-void query_describe(const struct options *o, struct request *q);
+void query_request_from_options(const struct options *o, struct request *q);
 /* Runs one round, directly or through the daemon, and stores the results in the
  * empty table *out. On failure, out->notes has the reason. */
 int query_round(const struct options *o, struct request *q, struct sheet *out);
 /* Replaces the progress line, if stderr is a terminal that can erase it. */
-void query_show(const char *text);
+void query_show_progress_line(const char *text);
 /* Returns a remark for the summary line: a write goes to all machines, not only
  * to those that were asked. */
-const char *query_spread_note(const struct options *o);
+const char *query_replication_notice(const struct options *o);
 /* Prints `lines` to stdout and `summary` to stderr, and frees both. Returns
  * `status`, or EXIT_OUTPUT if stdout has failed. */
 int query_finish(int status, struct buf *lines, struct buf *summary);
 /* Prints and empties `lines`, and shows `text` as the new progress line. */
-void query_progress(struct buf *lines, const char *text);
+void query_print_progress(struct buf *lines, const char *text);
 /* Runs a query or waits for receipts, prints the results, and returns the exit
  * status. */
-int query_ask(struct options *o, struct request *q);
+int query_run_and_print(struct options *o, struct request *q);
 
 #endif

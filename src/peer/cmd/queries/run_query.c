@@ -46,14 +46,15 @@ static void count_and_print_rows(struct batches *b, struct sheet *s)
 		const struct sheet_row *r = &s->rows[i];
 
 		tally_add(&b->tally, b->request, r->outcome);
-		b->stopped |= request_weigh(b->request, r->outcome) ==
-			      STANDING_FAILURE;
+		b->stopped |=
+			request_classify_outcome(b->request, r->outcome) ==
+			STANDING_FAILURE;
 	}
-	sheet_print(s, &b->plan, b->request, true, &b->lines);
+	results_print_rows(s, &b->plan, b->request, true, &b->lines);
 	(void)snprintf(text, sizeof text, ROUND_PROGRESS " ",
 		       b->plan.count - b->tally.asked - b->tally.skipped,
 		       b->plan.count);
-	query_progress(&b->lines, text);
+	query_print_progress(&b->lines, text);
 }
 
 static void set_outcome(struct sheet_row *r, enum outcome outcome)
@@ -74,18 +75,19 @@ static void ping_pending_members(const struct batches *b, const struct sheet *s,
 	struct request q = { .name = CONFIG_QUERY_PING };
 	struct buf group = { 0 }, names = { 0 };
 
-	sheet_group_open(s, &group);
+	results_list_pending_members(s, &group);
 	for (size_t i = 0, named = 0; i < s->count; i++)
 		if (!s->rows[i].settled)
-			census_add_member(&names, &named, "waiting for ",
-					  &s->rows[i].member);
-	query_show(buf_said(&names));
+			census_append_member_name(&names, &named,
+						  "waiting for ",
+						  &s->rows[i].member);
+	query_show_progress_line(buf_said(&names));
 	brief = *b->options;
 	brief.wait_ms = PING_MS;
 	brief.all = brief.all && attach_probe(options_profile(&brief),
 					      &(struct attach){ 0 });
 	brief.no_cancel = false;
-	query_describe(&brief, &q);
+	query_request_from_options(&brief, &q);
 	/* Drop the selection, because a member may restart with other tags. */
 	q.selection = (struct selection){ "", "" };
 	q.group = buf_said(&group);
@@ -120,10 +122,11 @@ static void wait_until_group_listed(const struct batches *b,
 			for (size_t k = 0;
 			     pings.rows[i].ambiguous && k < group->count; k++)
 				group->rows[k].ambiguous |=
-					snapshot_by_name(&pings.rows[i],
-							 &group->rows[k]) == 0;
+					snapshot_compare_names(
+						&pings.rows[i],
+						&group->rows[k]) == 0;
 		listed = pings.count >= group->count;
-		sheet_free(&pings);
+		results_free_table(&pings);
 		if (listed || clock_ms() >= end_ms)
 			return;
 	}
@@ -150,7 +153,7 @@ static void await_restarts(struct batches *b, struct sheet *s)
 		ping_pending_members(b, s, &pings);
 		for (size_t i = 0; i < s->count; i++) {
 			struct sheet_row *r = &s->rows[i];
-			enum outcome now = sheet_judge_restart(&pings, r);
+			enum outcome now = results_restart_outcome(&pings, r);
 
 			if (r->settled ||
 			    (now != OUTCOME_OK && clock_ms() < end_ms))
@@ -161,7 +164,7 @@ static void await_restarts(struct batches *b, struct sheet *s)
 			r->settled = true;
 			open--;
 		}
-		sheet_free(&pings);
+		results_free_table(&pings);
 	}
 }
 
@@ -185,9 +188,9 @@ static int query_member_group(struct batches *b, struct sheet group, bool own)
 	if (q->group != NULL)
 		status = query_round(b->options, q, &results);
 	if (status == EXIT_DONE &&
-	    !sheet_keep_missing(&results, q, group.rows, group.count))
+	    !results_keep_missing_rows(&results, q, group.rows, group.count))
 		status = EXIT_FAILED;
-	lost = strstr(buf_said(&results.notes), SHEET_LOST) != NULL;
+	lost = strstr(buf_said(&results.notes), RESULTS_LOST) != NULL;
 	for (size_t i = 0; i < group.count && lost; i++)
 		set_outcome(&group.rows[i], OUTCOME_DISCONNECTED);
 	if (status == EXIT_DONE)
@@ -199,7 +202,7 @@ static int query_member_group(struct batches *b, struct sheet group, bool own)
 	if (status == EXIT_DONE && b->options->await_restart)
 		await_restarts(b, rows);
 	count_and_print_rows(b, rows);
-	sheet_free(&results);
+	results_free_table(&results);
 	buf_free(&text);
 	return status;
 }
@@ -272,14 +275,15 @@ static int run_batches(struct batches *b)
 		return status;
 	}
 	status = query_all_groups(b);
-	tally_text(&b->tally, q, "succeeded", &b->summary);
+	tally_format_summary(&b->tally, q, "succeeded", &b->summary);
 	if (b->cut_off > 0)
 		buf_fmt(&b->summary,
 			"; warning: %zu restarted before the program had ended",
 			b->cut_off);
 	buf_str(&b->summary, buf_said(&plan->notes));
 	if (status == EXIT_DONE &&
-	    !request_is_met(q, b->tally.asked, b->tally.ok, plan->partial))
+	    !request_has_succeeded(q, b->tally.asked, b->tally.ok,
+				   plan->partial))
 		status = EXIT_FAILED;
 	return status;
 }
@@ -291,9 +295,9 @@ static int ask_in_batches(const struct options *o, struct request *q)
 	struct batches b = { .options = o, .request = q };
 	int status;
 
-	query_describe(o, q);
+	query_request_from_options(o, q);
 	status = run_batches(&b);
-	sheet_free(&b.plan);
+	results_free_table(&b.plan);
 	return query_finish(status, &b.lines, &b.summary);
 }
 
@@ -341,7 +345,7 @@ int command_query(struct options *o)
 	if (why == NULL)
 		status = o->batch > 0 || o->await_restart
 				 ? ask_in_batches(o, &q)
-				 : query_ask(o, &q);
+				 : query_run_and_print(o, &q);
 	else
 		complain("peer: the data of the query: %s\n", why);
 	buf_free(&data);

@@ -52,7 +52,7 @@ static int print_get_result(const struct options *o, struct value_result r,
 
 	if (r.status == VALUE_MISSING && o->fallback != NULL)
 		r = append_default_record(o, record);
-	status = value_task_conclude(&r, o->words[0]);
+	status = value_task_report_result(&r, o->words[0]);
 	if (record->len > 0) {
 		format_value(&text, bytes_of(record), o->json);
 		status = print_text(&text, status);
@@ -69,7 +69,7 @@ static int get_value(struct value_client *c, struct options *o)
 				       .keys = text_of(o->words[0]) };
 	struct buf record = { 0 };
 
-	value_client_allow_limited(c);
+	value_client_allow_read_only(c);
 	return print_get_result(o, value_client_call(c, q, &record), &record);
 }
 
@@ -79,11 +79,11 @@ static int get_file(struct value_client *c, struct options *o)
 	struct value_result r = { VALUE_OK };
 	int status;
 
-	value_client_allow_limited(c);
+	value_client_allow_read_only(c);
 	status = o->mirror ? mirror_download(&f, o, &r) : download(&f, o, &r);
 	if (status == EXIT_DONE)
 		return print_get_result(o, r, &(struct buf){ 0 });
-	(void)value_task_conclude(&r, "");
+	(void)value_task_report_result(&r, "");
 	return status;
 }
 
@@ -111,9 +111,9 @@ static int list_records(struct value_client *c, const struct options *o,
 	struct value_result r;
 	int status;
 
-	value_client_allow_limited(c);
+	value_client_allow_read_only(c);
 	r = value_client_call(c, q, &records);
-	status = value_task_conclude(&r, "");
+	status = value_task_report_result(&r, "");
 	if (records.len > 0) {
 		format(&text, c, bytes_of(&records), o);
 		status = print_text(&text, status);
@@ -142,7 +142,7 @@ static int list_values(struct value_client *c, struct options *o)
 
 static int list_files(struct value_client *c, struct options *o)
 {
-	return list_records(c, o, file_table);
+	return list_records(c, o, format_file_table);
 }
 
 struct printer {
@@ -171,9 +171,9 @@ static int follow_values(struct value_client *c, struct options *o)
 	struct printer p = { o, .status = -1 };
 	struct value_result r;
 
-	value_client_allow_limited(c);
+	value_client_allow_read_only(c);
 	r = value_client_follow(c, o->topics, print_change, &p, NULL);
-	return p.status >= 0 ? p.status : value_task_conclude(&r, "");
+	return p.status >= 0 ? p.status : value_task_report_result(&r, "");
 }
 
 int command_values(struct options *o)

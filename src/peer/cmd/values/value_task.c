@@ -36,7 +36,7 @@ static void warn_once(const struct value_result *r)
 	last_warning = *r;
 }
 
-int value_task_conclude(const struct value_result *r, const char *key)
+int value_task_report_result(const struct value_result *r, const char *key)
 {
 	if (value_warning(r) != NULL)
 		warn_once(r);
@@ -89,7 +89,7 @@ int value_task_run(struct options *o,
 
 	if (c == NULL)
 		return value_task_fail("values", err_text(ERR_NOMEM));
-	value_client_on_wait(c, waiting_announce, o);
+	value_client_on_wait(c, waiting_print_notice, o);
 	status = task(c, o);
 	value_client_free(c);
 	return status;

@@ -3,7 +3,7 @@
  * value_task_run creates a client of the local daemon
  * (engine/client/value_client.c), and calls the command: value_read.c reads,
  * value_write.c and value_import.c write. A write then waits for other members
- * if the options ask for it. value_task_conclude turns each result into a
+ * if the options ask for it. value_task_report_result turns each result into a
  * message and an exit status, and value_hints.c points out likely mistakes.
  *
  * A failed confirmation does not undo the write. A large import takes several
@@ -21,7 +21,7 @@ int value_task_run(struct options *o,
  * may be empty. */
 int value_task_fail(const char *what, const char *why);
 /* Prints the result's warning or error, and returns its exit status. */
-int value_task_conclude(const struct value_result *r, const char *key);
+int value_task_report_result(const struct value_result *r, const char *key);
 /* Returns whether the last warning said that a write is only queued locally. */
 bool value_task_was_queued(void);
 /* Writes the buffer to stdout, and frees it. Returns -1 on success, and

@@ -32,7 +32,7 @@ static int confirm_writes(struct options *o, const struct buf *stamps)
 static int await_confirmations(struct value_client *c, struct options *o,
 			       struct buf *stamps, int status)
 {
-	framed_close(&value_client_link(c)->conn);
+	framed_close(&value_client_connection(c)->conn);
 	if (status == EXIT_DONE)
 		status = o->applied && !stamps->failed
 				 ? applied_await(o, bytes_of(stamps))
@@ -45,7 +45,7 @@ static int await_confirmations(struct value_client *c, struct options *o,
 
 static int report_put_result(const struct value_result *r, const char *key)
 {
-	int status = value_task_conclude(r, key);
+	int status = value_task_report_result(r, key);
 
 	if (status == EXIT_DONE)
 		hint_not_owned(&(struct record){ .key = text_of(key) }, 1);
@@ -125,7 +125,7 @@ static int put_file(struct value_client *c, struct options *o)
 	/* Wait until another machine has a copy of the content, because the
 	 * confirmation may have come from this machine alone. */
 	r = upload_await_copy(&f);
-	status = value_task_conclude(&r, "");
+	status = value_task_report_result(&r, "");
 	if (o->mirror && r.queued)
 		complain(
 			"peer: warning: if this machine is offline and another "
@@ -162,7 +162,7 @@ static int delete_key(struct value_client *c, const struct options *o,
 	if (!o->mirror)
 		hint_prefixes(o, o->words[0], (struct bytes){ 0 });
 	r = value_client_call(c, q, stamps);
-	status = value_task_conclude(&r, o->words[0]);
+	status = value_task_report_result(&r, o->words[0]);
 	if (status == EXIT_DONE)
 		hint_files(o);
 	return status;
@@ -199,7 +199,7 @@ static int delete_folder_parts(struct value_client *c, const struct options *o,
 		r = value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
 	if (r.status != VALUE_OK &&
 	    (kind == MIRROR_IS_FOLDER || n > 0 || sorted.failed))
-		status = value_task_conclude(
+		status = value_task_report_result(
 			&r, "parts may remain; repeat the deletion");
 	else if (kind == MIRROR_IS_FOLDER &&
 		 (r.stale || value_task_was_queued()))
@@ -219,7 +219,8 @@ static int delete_file(struct value_client *c, struct options *o)
 	int status;
 
 	if (r.status != VALUE_OK)
-		return value_task_conclude(&r, "the folder is not deleted");
+		return value_task_report_result(&r,
+						"the folder is not deleted");
 	status = delete_key(c, o, &stamps);
 	if (status == EXIT_DONE && kind != MIRROR_IS_FILE)
 		status = delete_folder_parts(c, o, kind, &stamps);

@@ -38,7 +38,7 @@ static void put(const char *text)
 
 static void resume(uint64_t first, uint64_t last)
 {
-	assert_true(ledger_resume(
+	assert_true(ledger_restore_range(
 		&ledger, &(struct range){ other_run(1), first, last }));
 }
 
@@ -114,15 +114,21 @@ LEDGER_TEST(hole_is_listed_after_a_second_or_at_once_when_behind)
 	put("a3"); /* its beginning is history */
 	ledger.since = 1;
 	put("b3 b5");
-	assert_int_equal(ledger_holes(&ledger, 5000, holes, 4), 0);
-	assert_int_equal(ledger_holes(&ledger, 5999, holes, 4), 0);
-	assert_int_equal(ledger_holes(&ledger, 6000, holes, 4), 2);
-	assert_int_equal(ledger_holes(&ledger, 6000, holes, 1), 1);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 5000, holes, 4),
+			 0);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 5999, holes, 4),
+			 0);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 6000, holes, 4),
+			 2);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 6000, holes, 1),
+			 1);
 	check_range(&holes[0], &b, 1, 2);
 	check("?b1-2", "a3 b3 b5 ?b1-2");
-	assert_int_equal(ledger_holes(&ledger, 6000, holes, 4), 0);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 6000, holes, 4),
+			 0);
 	put("behind");
-	assert_int_equal(ledger_holes(&ledger, 6000, holes, 4), 1);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 6000, holes, 4),
+			 1);
 }
 
 LEDGER_TEST(order_holds_back_only_the_run_with_a_hole)
@@ -226,8 +232,9 @@ LEDGER_TEST(later_run_follows_the_gap_of_an_earlier_one)
 
 	order_runs();
 	check(">a1-3 a1 A1 !A2 A3", "a1");
-	assert_int_equal(ledger_holes(&ledger, 0, &hole, 1), 0);
-	assert_int_equal(ledger_holes(&ledger, 1000, &hole, 1), 1);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 0, &hole, 1), 0);
+	assert_int_equal(ledger_list_missing_ranges(&ledger, 1000, &hole, 1),
+			 1);
 	assert_true(hole.first == 2 && hole.last == 3);
 	check("!a2-3", "!a2-3 A1 !A2 A3");
 }

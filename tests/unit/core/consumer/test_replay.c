@@ -25,7 +25,7 @@ static void sort_and_take(size_t n)
 	struct sub_event e;
 
 	replay_sort(&replay, is_not_nine, NULL);
-	while (n-- > 0 && replay_take(&replay, &e)) {
+	while (n-- > 0 && replay_pop_event(&replay, &e)) {
 		transcribe(NULL, &e);
 		batch_release(e.batch);
 	}

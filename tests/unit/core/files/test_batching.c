@@ -21,7 +21,7 @@ static unsigned requested(unsigned nth)
 	while (credit > 0 && n < 1000) {
 		credit--;
 		if (++n % nth == 0)
-			credit = batching_credit(credit);
+			credit = batching_add_credit(credit);
 		assert_true(credit <= BATCH_OPEN_MAX);
 	}
 	return n;
@@ -60,21 +60,21 @@ TEST(a_file_without_a_holder_is_requested_ever_less_often)
 
 TEST(only_a_long_batch_looks_for_another_source)
 {
-	assert_false(batching_wants_help(1999, 10, 90));
-	assert_true(batching_wants_help(2000, 10, 90));
-	assert_false(batching_wants_help(2000, 90, 10));
-	assert_false(batching_wants_change(11499, 150, 0));
-	assert_true(batching_wants_change(11500, 150, 0));
-	assert_false(batching_wants_change(21499, 150, 1));
+	assert_false(batching_wants_second_source(1999, 10, 90));
+	assert_true(batching_wants_second_source(2000, 10, 90));
+	assert_false(batching_wants_second_source(2000, 90, 10));
+	assert_false(batching_wants_new_source(11499, 150, 0));
+	assert_true(batching_wants_new_source(11500, 150, 0));
+	assert_false(batching_wants_new_source(21499, 150, 1));
 }
 
 TEST(only_small_files_that_nobody_awaits_share_a_relayed_connection)
 {
-	assert_true(batching_follows(BATCH_FILE_BYTES, 1, false));
-	assert_true(batching_follows(1000, 2000, false));
-	assert_false(batching_follows(1000, 2000, true));
-	assert_false(batching_follows(1000, 2001, false));
-	assert_false(batching_follows(BATCH_FILE_BYTES + 1, 1, false));
-	assert_false(batching_follows(BATCH_FILE_BYTES, BATCH_FILE_BYTES + 1,
-				      false));
+	assert_true(batching_can_share_conn(BATCH_FILE_BYTES, 1, false));
+	assert_true(batching_can_share_conn(1000, 2000, false));
+	assert_false(batching_can_share_conn(1000, 2000, true));
+	assert_false(batching_can_share_conn(1000, 2001, false));
+	assert_false(batching_can_share_conn(BATCH_FILE_BYTES + 1, 1, false));
+	assert_false(batching_can_share_conn(BATCH_FILE_BYTES,
+					     BATCH_FILE_BYTES + 1, false));
 }

@@ -18,7 +18,8 @@ TEST(each_error_has_its_status)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		assert_int_equal(file_judge(rows[i][0]), rows[i][1]);
+		assert_int_equal(file_status_from_errno(rows[i][0]),
+				 rows[i][1]);
 }
 
 TEST(only_a_refusal_after_a_lost_connection_becomes_a_failure)
@@ -31,9 +32,9 @@ TEST(only_a_refusal_after_a_lost_connection_becomes_a_failure)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		assert_int_equal(file_judge_write(rows[i][0], false),
+		assert_int_equal(file_upload_status(rows[i][0], false),
 				 rows[i][0]);
-		assert_int_equal(file_judge_write(rows[i][0], true),
+		assert_int_equal(file_upload_status(rows[i][0], true),
 				 rows[i][1]);
 	}
 }

@@ -5,8 +5,8 @@
 
 static uint32_t fill(struct pace *p, int64_t now_ms)
 {
-	for (uint32_t n; (n = pace_allowance(p, now_ms)) > 0;)
-		pace_request(p, now_ms, n);
+	for (uint32_t n; (n = pace_next_request_size(p, now_ms)) > 0;)
+		pace_record_request(p, now_ms, n);
 	return (uint32_t)p->outstanding;
 }
 
@@ -20,10 +20,10 @@ TEST(the_window_is_what_was_recently_delivered)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		struct pace p = pace_of(rows[i][0]);
+		struct pace p = pace_from_rtt(rows[i][0]);
 
-		pace_request(&p, 0, rows[i][1]);
-		pace_deliver(&p, 0, rows[i][1]);
+		pace_record_request(&p, 0, rows[i][1]);
+		pace_record_delivery(&p, 0, rows[i][1]);
 		assert_int_equal(fill(&p, rows[i][2]), rows[i][3]);
 	}
 }
@@ -37,33 +37,33 @@ TEST(a_prompt_first_block_widens_the_window_once)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		struct pace p = pace_of(rows[i][0]);
+		struct pace p = pace_from_rtt(rows[i][0]);
 
-		pace_deliver(&p, rows[i][1], fill(&p, 0));
+		pace_record_delivery(&p, rows[i][1], fill(&p, 0));
 		assert_int_equal(fill(&p, rows[i][1]), rows[i][2]);
-		pace_deliver(&p, 1000, rows[i][2]);
-		pace_deliver(&p, 9000 + rows[i][0], fill(&p, 9000));
+		pace_record_delivery(&p, 1000, rows[i][2]);
+		pace_record_delivery(&p, 9000 + rows[i][0], fill(&p, 9000));
 		assert_int_equal(fill(&p, 9000 + rows[i][0]), BLOCK_BYTES);
 	}
 }
 
 TEST(a_first_answer_of_more_than_a_block_widens_it_too)
 {
-	struct pace p = pace_of(400);
+	struct pace p = pace_from_rtt(400);
 
-	pace_request(&p, 0, 2 * BLOCK_BYTES);
-	pace_deliver(&p, 400, 2 * BLOCK_BYTES);
+	pace_record_request(&p, 0, 2 * BLOCK_BYTES);
+	pace_record_delivery(&p, 400, 2 * BLOCK_BYTES);
 	assert_true(fill(&p, 400) >= 16384);
 }
 
 TEST(a_late_answer_causes_a_bounded_pause)
 {
-	struct pace p = pace_of(150); /* a period of 800 ms */
+	struct pace p = pace_from_rtt(150); /* a period of 800 ms */
 
-	pace_deliver(&p, 900, fill(&p, 0));
+	pace_record_delivery(&p, 900, fill(&p, 0));
 	assert_int_equal(fill(&p, 1299), 0);
 	assert_int_equal(fill(&p, 1300), BLOCK_BYTES);
-	pace_deliver(&p, 60000, BLOCK_BYTES);
+	pace_record_delivery(&p, 60000, BLOCK_BYTES);
 	assert_int_equal(p.resume_ms, 65000);
 }
 
@@ -80,24 +80,26 @@ TEST(an_uplink_is_fast_from_64_kib_a_second)
 
 TEST(a_distant_taker_is_measured_later)
 {
-	struct taken t = { 1000, 95000 };
+	struct send_progress t = { 1000, 95000 };
 
-	assert_int_equal(taken_rate(t, 3999, 0), 0);
-	assert_int_equal(taken_rate(t, 4000, 0), 31666);
-	assert_int_equal(taken_rate(t, 10499, 650), 0);
-	assert_int_equal(taken_rate(t, 10500, 650), 10000);
-	assert_int_equal(taken_rate((struct taken){ 0 }, 3000, 0), 1);
+	assert_int_equal(receiver_bytes_per_second(t, 3999, 0), 0);
+	assert_int_equal(receiver_bytes_per_second(t, 4000, 0), 31666);
+	assert_int_equal(receiver_bytes_per_second(t, 10499, 650), 0);
+	assert_int_equal(receiver_bytes_per_second(t, 10500, 650), 10000);
+	assert_int_equal(
+		receiver_bytes_per_second((struct send_progress){ 0 }, 3000, 0),
+		1);
 }
 
 TEST(a_taker_is_not_slow_if_it_is_nearly_done_or_files_rate_limits_it)
 {
-	struct taken t = { .bytes = 5000 };
+	struct send_progress t = { .bytes = 5000 };
 
-	assert_true(taken_is_slow(t, 1000, 15001, 0));
-	assert_false(taken_is_slow(t, 0, 15001, 0));
-	assert_false(taken_is_slow(t, 1000, 15000, 0));
-	assert_true(taken_is_slow(t, 1000, 15001, 2001));
-	assert_false(taken_is_slow(t, 1000, 15001, 2000));
+	assert_true(receiver_is_slow(t, 1000, 15001, 0));
+	assert_false(receiver_is_slow(t, 0, 15001, 0));
+	assert_false(receiver_is_slow(t, 1000, 15000, 0));
+	assert_true(receiver_is_slow(t, 1000, 15001, 2001));
+	assert_false(receiver_is_slow(t, 1000, 15001, 2000));
 }
 
 TEST(a_queue_on_a_slow_uplink_shortens_the_window)
@@ -110,10 +112,10 @@ TEST(a_queue_on_a_slow_uplink_shortens_the_window)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		struct pace p = pace_of(150);
+		struct pace p = pace_from_rtt(150);
 
-		pace_request(&p, 0, rows[i][0]);
-		pace_deliver(&p, 0, rows[i][0]);
+		pace_record_request(&p, 0, rows[i][0]);
+		pace_record_delivery(&p, 0, rows[i][0]);
 		pace_note_delay(&p, rows[i][1], rows[i][2]);
 		assert_int_equal(fill(&p, 0), rows[i][3]);
 	}

@@ -48,7 +48,7 @@ TEST(every_byte_arrives_once_although_connections_end)
 		struct extent e = open[source];
 
 		if (rng_below(&rng, 4) == 0) {
-			pieces_abandon(&p, source);
+			pieces_release_claims(&p, source);
 			e.length = 0;
 		}
 		for (uint32_t at = 0; at < e.length; at += BLOCK_BYTES)
@@ -73,7 +73,7 @@ TEST(after_wrong_bytes_a_piece_has_one_source_at_a_time)
 	p.offers[0] = p.offers[1] = all;
 	assert_int_equal(claim(&p, 0, BLOCK_BYTES).length, BLOCK_BYTES);
 	assert_int_equal(claim(&p, 1, BLOCK_BYTES).length, 0);
-	pieces_abandon(&p, 0);
+	pieces_release_claims(&p, 0);
 	assert_int_equal(claim(&p, 1, PIECE_BYTES).length, PIECE_BYTES);
 	pieces_free(&p);
 }
@@ -87,7 +87,7 @@ TEST(an_abandoned_piece_is_continued_first)
 	p.offers[0] = p.offers[1] = all;
 	e = claim(&p, 0, BLOCK_BYTES);
 	assert_false(pieces_receive(&p, e));
-	pieces_abandon(&p, 0);
+	pieces_release_claims(&p, 0);
 	assert_int_equal(claim(&p, 1, BLOCK_BYTES).offset, e.offset + e.length);
 	pieces_free(&p);
 }

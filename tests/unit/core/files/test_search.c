@@ -62,26 +62,26 @@ TEST(a_slow_line_has_one_source_and_changes_it_ever_later)
 							 .fast = true }),
 			 SEARCH_DIAL);
 	for (int64_t ms = 5000; ms <= 20000; ms *= 2)
-		assert_true(!search_wants_change(&s, ms - 1) &&
-			    search_wants_change(&s, ms));
+		assert_true(!search_wants_new_source(&s, ms - 1) &&
+			    search_wants_new_source(&s, ms));
 }
 
 TEST(a_distant_source_has_time_to_gain_speed)
 {
 	struct search s = { .rtt_ms = 600 };
 
-	assert_false(search_wants_change(&s, 10999));
-	assert_true(search_wants_change(&s, 11000));
+	assert_false(search_wants_new_source(&s, 10999));
+	assert_true(search_wants_new_source(&s, 11000));
 }
 
 TEST(a_download_in_slow_start_interrupts_no_other_on_a_fast_uplink)
 {
 	struct search s = { .rtt_ms = 150 };
 
-	assert_false(search_is_lasting(&s, 2499, true));
-	assert_true(search_is_lasting(&s, 2500, true));
-	assert_false(search_is_lasting(&s, 999, false));
-	assert_true(search_is_lasting(&s, 1000, false));
+	assert_false(search_is_long_running(&s, 2499, true));
+	assert_true(search_is_long_running(&s, 2500, true));
+	assert_false(search_is_long_running(&s, 999, false));
+	assert_true(search_is_long_running(&s, 1000, false));
 }
 
 TEST(pauses_double_up_to_ten_minutes)
@@ -188,9 +188,9 @@ TEST(the_cost_of_a_source)
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		assert_int_equal(
-			search_cost(&rows[i].s, &rows[i].f, &rows[i].source),
-			rows[i].cost);
+		assert_int_equal(search_source_cost(&rows[i].s, &rows[i].f,
+						    &rows[i].source),
+				 rows[i].cost);
 }
 
 TEST(a_dearer_source_waits_for_the_answer_of_a_cheaper_one)
@@ -217,10 +217,10 @@ TEST(a_silent_source_holds_up_no_other_but_keeps_its_place)
 
 TEST(the_time_for_an_answer_grows_with_distance_and_failed_rounds)
 {
-	assert_int_equal(search_patience_ms(0, 0), 500);
-	assert_int_equal(search_patience_ms(0, 650), 1800);
-	assert_int_equal(search_patience_ms(1, 0), 1000);
-	assert_int_equal(search_patience_ms(99, 650), 3300);
+	assert_int_equal(search_reply_timeout_ms(0, 0), 500);
+	assert_int_equal(search_reply_timeout_ms(0, 650), 1800);
+	assert_int_equal(search_reply_timeout_ms(1, 0), 1000);
+	assert_int_equal(search_reply_timeout_ms(99, 650), 3300);
 }
 
 TEST(the_rounds_beside_a_silent_source_count_as_one)
@@ -229,7 +229,7 @@ TEST(the_rounds_beside_a_silent_source_count_as_one)
 
 	search_timed_out(&s, 2, 15000);
 	assert_true(s.failures == 3 && s.due_ms == 15400);
-	search_succeeded(&s);
+	search_reset_backoff(&s);
 	search_timed_out(&s, 2, 15000);
 	assert_true(s.failures == 0 && s.due_ms == 0);
 }
@@ -246,9 +246,9 @@ static int offers(int64_t whole_ms)
 							     : FILE_WHOLE,
 				      .held = (uint64_t)ms };
 
-		(void)search_note(&s, COST_DIRECT, &m, 0, ms);
-		search_add(&s,
-			   (struct file_source){ relayed(), .writer = true });
+		(void)search_record_reply(&s, COST_DIRECT, &m, 0, ms);
+		search_add_source(
+			&s, (struct file_source){ relayed(), .writer = true });
 		n += next(&s, (struct search_facts){ .now_ms = ms }) ==
 		     SEARCH_DIAL;
 		assert_int_equal(s.offered, n > 0);
@@ -270,11 +270,11 @@ TEST(a_busy_server_ends_the_offers_only_if_it_has_all_bytes)
 	struct search_facts f = { .now_ms = 5000 };
 	struct search s = { .size = 10 };
 
-	(void)search_note(&s, COST_DIRECT, &m, 0, 1000);
-	assert_int_equal(search_cost(&s, &f, &writer), COST_RELAYED);
+	(void)search_record_reply(&s, COST_DIRECT, &m, 0, 1000);
+	assert_int_equal(search_source_cost(&s, &f, &writer), COST_RELAYED);
 	m.held = 10;
-	(void)search_note(&s, COST_DIRECT, &m, 0, 2000);
-	assert_int_equal(search_cost(&s, &f, &writer), COST_TOO_HIGH);
+	(void)search_record_reply(&s, COST_DIRECT, &m, 0, 2000);
+	assert_int_equal(search_source_cost(&s, &f, &writer), COST_TOO_HIGH);
 }
 
 TEST(only_new_bytes_at_a_source_are_progress)
@@ -282,9 +282,9 @@ TEST(only_new_bytes_at_a_source_are_progress)
 	struct msg_file m = { .state = FILE_FETCHING, .held = 5 };
 	struct search s = { 0 };
 
-	assert_false(search_note(&s, COST_DIRECT, &m, 5, 1));
-	assert_true(search_note(&s, COST_DIRECT, &m, 4, 2));
-	assert_false(search_note(&s, COST_DIRECT, &m, 4, 3));
+	assert_false(search_record_reply(&s, COST_DIRECT, &m, 5, 1));
+	assert_true(search_record_reply(&s, COST_DIRECT, &m, 4, 2));
+	assert_false(search_record_reply(&s, COST_DIRECT, &m, 4, 3));
 	assert_true(s.direct_seen_ms == 1 && s.supply_ms == 2);
 }
 

@@ -37,7 +37,7 @@ static struct chunk_index *index_of(uint64_t size)
 
 	origin = size - sizeof base;
 	randomize(base, sizeof base, 1);
-	for (uint32_t i = 0; i < file_pieces(origin); i++)
+	for (uint32_t i = 0; i < file_piece_count(origin); i++)
 		chunk_index_add(x, (struct bytes){ 0 });
 	for (size_t at = 0; at < sizeof base; at += PIECE_BYTES) {
 		assert_false(chunk_index_is_complete(x));
@@ -57,7 +57,7 @@ static unsigned missing(const struct chunk_index *x)
 	bytes_read = 0;
 	memset(data, 0, sizeof data);
 	m.packed = sketch_of((struct bytes){ part, PIECE_BYTES }, data);
-	assert_true(sketch_fill(&r, &m, data, filled));
+	assert_true(sketch_fill_from_base(&r, &m, data, filled));
 	for (size_t at = 0; at < PIECE_BYTES; at += BLOCK_BYTES)
 		if (filled[at / BLOCK_BYTES])
 			assert_memory_equal(data + at, part + at, BLOCK_BYTES);
@@ -156,7 +156,7 @@ TEST(a_sketch_has_few_chunks_that_add_up_to_its_part)
 				      .packed = rows[i].packed };
 
 		memset(data, 1, sizeof data);
-		assert_int_equal(sketch_fill(&r, &m, data, filled),
+		assert_int_equal(sketch_fill_from_base(&r, &m, data, filled),
 				 rows[i].valid);
 	}
 	free(x);
@@ -225,11 +225,11 @@ TEST(the_answer_to_a_sketch_is_packed_and_never_shorter)
 					.sketch = true };
 	struct msg_part m = { .length = 4096, .packed = 8 };
 
-	assert_true(part_answers(&m, &asked) && m.sketch);
+	assert_true(part_matches_request(&m, &asked) && m.sketch);
 	m.length = 2048;
-	assert_false(part_answers(&m, &asked));
-	assert_false(
-		part_answers(&(struct msg_part){ .length = 4096 }, &asked));
+	assert_false(part_matches_request(&m, &asked));
+	assert_false(part_matches_request(&(struct msg_part){ .length = 4096 },
+					  &asked));
 }
 
 TEST(only_a_fast_connection_gives_up_sketches_that_fill_nothing)
@@ -239,14 +239,14 @@ TEST(only_a_fast_connection_gives_up_sketches_that_fill_nothing)
 
 	for (int i = 0; i < 32; i++) {
 		assert_true(yield_wants_sketch(&y));
-		yield_note(&y, &m, 0);
+		yield_record_reply(&y, &m, 0);
 		assert_int_equal(yield_sketch_budget(&y, 8192), 4096);
 	}
 	assert_false(yield_wants_sketch(&y));
-	yield_note(&y, &m, 1000);
+	yield_record_reply(&y, &m, 1000);
 	assert_true(yield_wants_sketch(&y));
 	m.length = BLOCK_BYTES;
-	yield_note(&y, &m, 0);
+	yield_record_reply(&y, &m, 0);
 	assert_true(yield_wants_sketch(&y) && y.factor == 3);
 	assert_int_equal(yield_sketch_budget(&y, 8192), BLOCK_BYTES);
 }
@@ -257,7 +257,8 @@ TEST(a_fast_connection_still_looks_for_the_end_of_new_content)
 	unsigned sketches = 0;
 
 	for (int i = 0; i < 64; i++) {
-		yield_note(&y, &(struct msg_part){ .length = PIECE_BYTES }, 0);
+		yield_record_reply(
+			&y, &(struct msg_part){ .length = PIECE_BYTES }, 0);
 		sketches += yield_wants_sketch(&y);
 	}
 	assert_int_equal(sketches, 4);

@@ -22,7 +22,7 @@ TEST(only_a_budget_allows_a_shorter_or_packed_answer)
 		struct msg_part answer = { .length = rows[i].length,
 					   .packed = rows[i].packed };
 
-		assert_int_equal(part_answers(&answer, &request),
+		assert_int_equal(part_matches_request(&answer, &request),
 				 rows[i].valid);
 	}
 }
@@ -35,13 +35,13 @@ TEST(a_fast_line_gets_plain_parts)
 	struct yield slow = { 0 }, fast = { 0 };
 
 	for (int64_t i = 0; i < 20; i++) {
-		yield_note(&slow, &m, 10 * i);
-		yield_note(&fast, &m, i);
+		yield_record_reply(&slow, &m, 10 * i);
+		yield_record_reply(&fast, &m, i);
 	}
-	assert_true(yield_compresses(&slow));
-	assert_int_equal(yield_length(&slow, 2048), 8192);
-	assert_false(yield_compresses(&fast));
-	assert_int_equal(yield_length(&fast, 2048), 2048);
+	assert_true(yield_should_compress(&slow));
+	assert_int_equal(yield_content_bytes(&slow, 2048), 8192);
+	assert_false(yield_should_compress(&fast));
+	assert_int_equal(yield_content_bytes(&fast, 2048), 2048);
 }
 
 TEST(a_part_is_found_where_most_of_it_was)
@@ -69,8 +69,8 @@ TEST(a_part_is_found_where_most_of_it_was)
 
 TEST(a_budget_is_the_expected_size_in_whole_blocks)
 {
-	assert_int_equal(yield_budget(&(struct yield){ 0 }, 1), 2048);
-	assert_int_equal(yield_budget(&(struct yield){ 0 }, 20000), 20480);
-	assert_int_equal(yield_budget(&(struct yield){ .factor = 5 }, 20000),
-			 4096);
+	assert_int_equal(yield_wire_bytes(&(struct yield){ 0 }, 1), 2048);
+	assert_int_equal(yield_wire_bytes(&(struct yield){ 0 }, 20000), 20480);
+	assert_int_equal(
+		yield_wire_bytes(&(struct yield){ .factor = 5 }, 20000), 4096);
 }

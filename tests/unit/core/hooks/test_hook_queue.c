@@ -45,7 +45,7 @@ static int setup(void **state)
 	now_ms = 1000000;
 	catching_up = false;
 	restart();
-	hook_queue_release(&queue);
+	hook_queue_end_startup_wait(&queue);
 	return 0;
 }
 
@@ -144,7 +144,8 @@ static void play(const char *events)
 		if (*e == 'r')
 			rerun("a");
 		if (*e == 'd')
-			(void)hook_queue_demand(updated(), 0, now_ms);
+			(void)hook_queue_rerun_if_unproven(updated(), 0,
+							   now_ms);
 		now_ms += *e == 'w' ? 5000 : 0;
 		catching_up |= *e == 'u' || *e == 'n';
 		table.complete &= *e != 'n';
@@ -152,7 +153,7 @@ static void play(const char *events)
 		(void)updated();
 		if (*e == 'k') {
 			restart();
-			hook_queue_release(updated());
+			hook_queue_end_startup_wait(updated());
 		}
 	}
 }
@@ -331,7 +332,7 @@ QUEUE_TEST(after_a_start_only_local_writes_run_and_then_all_without_a_spread)
 	config.value_spread_ms = 3600000;
 	reload();
 	write_key("c", 1);
-	hook_queue_release(&queue);
+	hook_queue_end_startup_wait(&queue);
 	run("a", RUN_SUCCEEDED);
 	run("c", RUN_SUCCEEDED);
 }
@@ -443,7 +444,7 @@ static void supply(size_t size, bool ready, const char *fault)
 	struct record r = { text_of("file~a"),
 			    .data = { (const uint8_t[2]){ 0 }, size } };
 
-	hook_queue_supply(updated(), &r, ready, fault, now_ms);
+	hook_queue_report_content(updated(), &r, ready, fault, now_ms);
 }
 
 QUEUE_TEST(a_file_waits_for_its_current_content_and_delays_no_other_key)
@@ -502,10 +503,10 @@ QUEUE_TEST(deletions_of_unknown_keys_run_when_nothing_else_waits)
 	write_key("d", DELETED);
 	write_key("k", DELETED);
 	write_key("c", 1);
-	assert_int_equal(hook_queue_demand(updated(),
-					   table_slot(&table, text_of("d")),
-					   now_ms),
-			 ERR_OK);
+	assert_int_equal(
+		hook_queue_rerun_if_unproven(
+			updated(), table_slot(&table, text_of("d")), now_ms),
+		ERR_OK);
 	run("k", RUN_SUCCEEDED);
 	run("c", RUN_SUCCEEDED);
 	run("d", RUN_SUCCEEDED);
@@ -513,7 +514,7 @@ QUEUE_TEST(deletions_of_unknown_keys_run_when_nothing_else_waits)
 	write_key("e", 1);
 	config.value_spread_ms = 60000;
 	restart();
-	hook_queue_release(updated());
+	hook_queue_end_startup_wait(updated());
 	run("e", RUN_SUCCEEDED);
 	assert_int_equal(hook_queue_summary(updated()).state, APPLY_WAITING);
 	run("b", RUN_SUCCEEDED);
@@ -526,7 +527,7 @@ QUEUE_TEST(known_and_local_deletions_and_retries_precede_unknown_ones)
 	write_key("k", 1);
 	run("k", RUN_SUCCEEDED);
 	restart();
-	hook_queue_release(updated());
+	hook_queue_end_startup_wait(updated());
 	catching_up = true;
 	write_key("a", DELETED);
 	write_key("k", DELETED);

@@ -42,8 +42,9 @@ TEST(a_batch_rests_only_after_a_hang_that_kept_others_out)
 
 		post_turn_missed(&h, other); /* before the hang */
 		now_ms = hang(&h, hung, rows[i].waiting, 1) + rows[i].later_ms;
-		assert_int_equal(post_must_rest(&h, rows[i].next, now_ms),
-				 rows[i].rests);
+		assert_int_equal(
+			post_is_barred_after_hang(&h, rows[i].next, now_ms),
+			rows[i].rests);
 	}
 }
 
@@ -58,7 +59,7 @@ TEST(others_have_the_handler_for_half_of_the_time)
 			const struct post_batch *b =
 				BATCH(turns % hanging, 0, 1);
 
-			if (post_must_rest(&h, b, now_ms)) {
+			if (post_is_barred_after_hang(&h, b, now_ms)) {
 				now_ms += 1000;
 				free_ms += 1000;
 			} else {
@@ -79,8 +80,9 @@ TEST(the_oldest_hang_and_a_batch_that_no_longer_hangs_are_forgotten)
 		now_ms = hang(&h, BATCH(run, 0, 1), BATCH(99, 0, 1), now_ms);
 	post_turn_end(&h, BATCH(7, 0, 1), ANSWER_FAILED, now_ms);
 	for (int run = 0; run <= POST_HANGS_MAX; run++)
-		assert_int_equal(post_must_rest(&h, BATCH(run, 0, 1), now_ms),
-				 run != 0 && run != 7);
+		assert_int_equal(
+			post_is_barred_after_hang(&h, BATCH(run, 0, 1), now_ms),
+			run != 0 && run != 7);
 }
 
 TEST(a_handler_fails_until_the_failed_queue_moves)
@@ -97,8 +99,8 @@ TEST(a_handler_fails_until_the_failed_queue_moves)
 	struct post_handler h = { 0 };
 
 	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-		post_note_verdict(&h, BATCH(steps[i].run, 0, steps[i].posts),
-				  steps[i].verdict, (int64_t)i);
+		post_record_verdict(&h, BATCH(steps[i].run, 0, steps[i].posts),
+				    steps[i].verdict, (int64_t)i);
 		assert_int_equal(h.failing_until_ms, steps[i].until_ms);
 	}
 }
@@ -111,7 +113,7 @@ TEST(whole_unread_lines_are_noted_for_a_day)
 	for (size_t unread = 0; unread <= lines.n; unread++) {
 		struct post_handler h = { 0 };
 
-		assert_int_equal(post_note_unread(&h, lines, unread, 1),
+		assert_int_equal(post_count_unread(&h, lines, unread, 1),
 				 lost[unread]);
 		assert_int_equal(h.unread_until_ms,
 				 lost[unread] > 0 ? 86400001 : 0);
@@ -125,7 +127,7 @@ static int reject(struct post_log_quota *q, int count, int64_t now_ms)
 
 	for (; count > 0; count--) {
 		logged += post_log_has_room(q, now_ms);
-		post_log_note(q, now_ms);
+		post_log_use_quota(q, now_ms);
 	}
 	return logged;
 }

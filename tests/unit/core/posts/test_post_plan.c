@@ -26,7 +26,7 @@ TEST(only_a_failure_of_the_handler_or_the_line_shrinks_the_batches)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_size s = post_resize(
+		struct post_size s = post_next_batch_size(
 			rows[i].before, rows[i].outcome, rows[i].was_quick);
 
 		assert_int_equal(s.room, rows[i].after.room);
@@ -41,14 +41,14 @@ TEST(new_neighbors_end_a_pause_ever_more_rarely)
 	int woken = 0;
 
 	for (a.ended_ms = 1000; a.ended_ms <= 200000; a.ended_ms += 1000) {
-		p = post_pace_after_link(p, a.ended_ms);
+		p = post_retry_on_new_link(p, a.ended_ms);
 		woken += p.send_ms == a.ended_ms;
-		p = post_pace_after(p, a);
+		p = post_schedule_next_attempt(p, a);
 	}
 	assert_int_equal(woken, 10);
 	a.failed = false;
-	p = post_pace_after(p, a);
-	assert_int_equal(post_pace_after_link(p, 201000).send_ms, 201000);
+	p = post_schedule_next_attempt(p, a);
+	assert_int_equal(post_retry_on_new_link(p, 201000).send_ms, 201000);
 }
 
 TEST(batches_are_paced_and_retries_back_off)
@@ -77,7 +77,7 @@ TEST(batches_are_paced_and_retries_back_off)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_pace p = post_pace_after(
+		struct post_pace p = post_schedule_next_attempt(
 			(struct post_pace){ .retry_ms = rows[i].retry_ms },
 			(struct post_attempt){ 100, 200, rows[i].had_posts,
 					       rows[i].failed,
@@ -110,19 +110,21 @@ TEST(a_sender_continues_at_the_mark)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_facts f = {
-			rows[i].mark, rows[i].own, 11, 20, 15, rows[i].run
-		};
+		struct post_resume_input f = { rows[i].mark, rows[i].own,
+					       11,           20,
+					       15,           rows[i].run };
 
-		assert_true(post_seek(&f) == rows[i].seq);
+		assert_true(post_resume_seq(&f) == rows[i].seq);
 	}
 }
 
 TEST(a_mark_beyond_a_run_without_waiting_posts_changes_nothing)
 {
-	struct post_facts f = { { 25, 7, 1 }, { 25, 8, 1 }, 11, 20, 20, 8 };
+	struct post_resume_input f = {
+		{ 25, 7, 1 }, { 25, 8, 1 }, 11, 20, 20, 8
+	};
 
-	assert_true(post_seek(&f) == 20);
+	assert_true(post_resume_seq(&f) == 20);
 }
 
 TEST(queues_share_half_of_the_limit_for_handled_posts)
@@ -144,7 +146,8 @@ TEST(queues_share_half_of_the_limit_for_handled_posts)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
-		assert_int_equal(post_excess(&rows[i].space), rows[i].excess);
+		assert_int_equal(post_bytes_to_trim(&rows[i].space),
+				 rows[i].excess);
 }
 
 TEST(busy_is_no_failure_and_absent_is_no_fault)
@@ -167,8 +170,8 @@ TEST(busy_is_no_failure_and_absent_is_no_fault)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		const char *cause = post_cause(rows[i].last, rows[i].is_full,
-					       rows[i].disk_fails);
+		const char *cause = post_wait_cause(
+			rows[i].last, rows[i].is_full, rows[i].disk_fails);
 
 		assert_string_equal(cause, rows[i].cause);
 		assert_int_equal(post_cause_is_failure(cause),

@@ -94,12 +94,12 @@ TEST(receipts_count_from_the_first_byte_in_order_and_within_the_offer)
 }
 
 /* A handler that rejects X, crashes on ?, and is down at _. */
-static struct post_trial handle(const char *offer, size_t n,
-				bool gives_receipts)
+static struct post_run_result handle(const char *offer, size_t n,
+				     bool gives_receipts)
 {
 	size_t good = strcspn(offer, "X?_");
-	struct post_trial t = { gives_receipts ? good : 0,
-				.blame = BLAME_HANDLER };
+	struct post_run_result t = { gives_receipts ? good : 0,
+				     .blame = BLAME_HANDLER };
 
 	if (good >= n)
 		t.stored = n;
@@ -137,17 +137,18 @@ TEST(a_search_sets_aside_only_a_post_that_was_rejected_alone)
 		struct buf offers = { 0 };
 
 		for (enum post_next next = SEARCH_OFFER; next != SEARCH_END;) {
-			struct post_batch offer = post_search_offer(&s);
+			struct post_batch offer = post_search_next_batch(&s);
 			const char *first = rows[i].posts + offer.after.seq;
 			size_t n = post_batch_count(&offer);
 
 			assert_int_equal(s.has_gap, offer.after.seq == 0);
-			next = post_search_judge(
+			next = post_search_apply_result(
 				&s, handle(first, n, rows[i].gives_receipts));
 			buf_fmt(&offers, " %.*s%s", (int)n, first,
 				next == SEARCH_SET_ASIDE ? "!" : "");
 			if (next == SEARCH_SET_ASIDE)
-				next = post_search_skip(&s, BLAME_DATA);
+				next = post_search_skip_rejected(&s,
+								 BLAME_DATA);
 		}
 		assert_string_equal(buf_said(&offers), rows[i].offers);
 		assert_int_equal(s.rest.after.seq, rows[i].mark);
@@ -161,12 +162,12 @@ static bool sets_aside(struct post_suspects *suspects, int run, int after,
 {
 	struct post_batch b = batch_of(run, after, posts);
 	struct post_search s = post_search_begin(&b, false, suspects, RETRY_MS);
-	struct post_trial t = handle(posts, strlen(posts), false);
+	struct post_run_result t = handle(posts, strlen(posts), false);
 
 	t.began_ms = t.ended_ms = now_ms;
-	if (post_search_judge(&s, t) != SEARCH_SET_ASIDE)
+	if (post_search_apply_result(&s, t) != SEARCH_SET_ASIDE)
 		return false;
-	(void)post_search_skip(&s, t.blame);
+	(void)post_search_skip_rejected(&s, t.blame);
 	return true;
 }
 
@@ -208,10 +209,10 @@ TEST(the_time_of_a_lone_hang_counts)
 	struct post_batch b = batch_of(1, 0, "?");
 	struct post_search s =
 		post_search_begin(&b, false, &suspects, RETRY_MS);
-	struct post_trial hang = { .blame = BLAME_UNKNOWN,
-				   .ended_ms = RETRY_MS };
+	struct post_run_result hang = { .blame = BLAME_UNKNOWN,
+					.ended_ms = RETRY_MS };
 
-	assert_int_equal(post_search_judge(&s, hang), SEARCH_SET_ASIDE);
+	assert_int_equal(post_search_apply_result(&s, hang), SEARCH_SET_ASIDE);
 }
 
 TEST(more_failing_senders_than_entries_all_get_their_turn)
@@ -236,8 +237,9 @@ static struct post_search moved_search(struct post_suspects *suspects)
 	struct post_batch b = batch_of(1, 0, "XXX");
 	struct post_search s = post_search_begin(&b, false, suspects, RETRY_MS);
 
-	assert_int_equal(post_search_pace(&s, 60000, 0), SEARCH_OFFER);
-	assert_int_equal(post_search_skip(&s, BLAME_DATA), SEARCH_OFFER);
+	assert_int_equal(post_search_check_time(&s, 60000, 0), SEARCH_OFFER);
+	assert_int_equal(post_search_skip_rejected(&s, BLAME_DATA),
+			 SEARCH_OFFER);
 	return s;
 }
 
@@ -257,9 +259,9 @@ TEST(after_progress_a_turn_lasts_250_ms_or_as_long_as_the_rivals_run)
 		struct post_suspects suspects = { 0 };
 		struct post_search s = moved_search(&suspects);
 
-		assert_int_equal(
-			post_search_pace(&s, rows[i].turn_ms, rows[i].rival_ms),
-			rows[i].next);
+		assert_int_equal(post_search_check_time(&s, rows[i].turn_ms,
+							rows[i].rival_ms),
+				 rows[i].next);
 	}
 }
 
@@ -269,8 +271,10 @@ TEST(a_search_ends_when_its_turns_add_up_to_ten_seconds)
 	struct post_search s = moved_search(&suspects);
 
 	for (int turn = 1; turn < 40; turn++) {
-		assert_int_equal(post_search_pace(&s, 100, 0), SEARCH_OFFER);
-		assert_int_equal(post_search_pace(&s, 250, 0), SEARCH_PAUSE);
+		assert_int_equal(post_search_check_time(&s, 100, 0),
+				 SEARCH_OFFER);
+		assert_int_equal(post_search_check_time(&s, 250, 0),
+				 SEARCH_PAUSE);
 	}
-	assert_int_equal(post_search_pace(&s, 250, 0), SEARCH_END);
+	assert_int_equal(post_search_check_time(&s, 250, 0), SEARCH_END);
 }

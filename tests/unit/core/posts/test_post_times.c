@@ -6,7 +6,7 @@
 static void expect_take(struct post_arrivals *a, size_t asked, size_t bytes,
 			int64_t ms)
 {
-	struct post_arrival part = post_arrivals_take(a, asked);
+	struct post_arrival part = post_arrivals_consume(a, asked);
 
 	assert_int_equal(part.bytes, bytes);
 	assert_int_equal(part.ms, ms);
@@ -16,15 +16,15 @@ TEST(unread_bytes_keep_the_time_of_their_arrival)
 {
 	struct post_arrivals a = { 0 };
 
-	post_arrivals_note(&a, 5, 1000);
-	post_arrivals_note(&a, 5, 1100);
-	post_arrivals_note(&a, 12, 1200);
-	assert_int_equal(post_arrivals_rest(&a), 0);
+	post_arrivals_record(&a, 5, 1000);
+	post_arrivals_record(&a, 5, 1100);
+	post_arrivals_record(&a, 12, 1200);
+	assert_int_equal(post_arrivals_partial_bytes(&a), 0);
 	expect_take(&a, 2, 2, 1000);
-	assert_int_equal(post_arrivals_rest(&a), 3);
-	post_arrivals_note(&a, 11, 1400);
+	assert_int_equal(post_arrivals_partial_bytes(&a), 3);
+	post_arrivals_record(&a, 11, 1400);
 	expect_take(&a, 100, 3, 1000);
-	assert_int_equal(post_arrivals_rest(&a), 0);
+	assert_int_equal(post_arrivals_partial_bytes(&a), 0);
 	expect_take(&a, 100, 7, 1200);
 	expect_take(&a, 100, 1, 1400);
 	assert_int_equal(a.unread, 0);
@@ -35,11 +35,11 @@ TEST(writes_without_a_pause_are_one_arrival_for_up_to_25_ms)
 {
 	struct post_arrivals a = { 0 };
 
-	post_arrivals_note(&a, 1, 1000);
+	post_arrivals_record(&a, 1, 1000);
 	expect_take(&a, 100, 1, 1000);
 	for (size_t i = 1; i <= 13; i++)
-		post_arrivals_note(&a, i, 1000 + 2 * (int64_t)i);
-	post_arrivals_note(&a, 14, 1029);
+		post_arrivals_record(&a, i, 1000 + 2 * (int64_t)i);
+	post_arrivals_record(&a, 14, 1029);
 	expect_take(&a, 100, 12, 1000);
 	expect_take(&a, 100, 1, 1026);
 	expect_take(&a, 100, 1, 1029);
@@ -50,20 +50,20 @@ TEST(a_call_waits_briefly_for_a_growing_arrival)
 {
 	struct post_arrivals a = { 0 };
 
-	post_arrivals_note(&a, 1, 1000);
-	assert_int_equal(post_arrivals_call_ms(&a, 1500), 1500);
-	assert_int_equal(post_arrivals_call_ms(&a, 1000), 1003);
-	assert_int_equal(post_arrivals_call_ms(&a, 976), 1001);
+	post_arrivals_record(&a, 1, 1000);
+	assert_int_equal(post_arrivals_flush_time_ms(&a, 1500), 1500);
+	assert_int_equal(post_arrivals_flush_time_ms(&a, 1000), 1003);
+	assert_int_equal(post_arrivals_flush_time_ms(&a, 976), 1001);
 }
 
 TEST(bytes_that_another_reader_took_lend_their_time_to_no_others)
 {
 	struct post_arrivals a = { 0 };
 
-	post_arrivals_note(&a, 5, 1000);
-	post_arrivals_note(&a, 10, 1200);
-	post_arrivals_note(&a, 2, 1300);
-	post_arrivals_note(&a, 6, 1400);
+	post_arrivals_record(&a, 5, 1000);
+	post_arrivals_record(&a, 10, 1200);
+	post_arrivals_record(&a, 2, 1300);
+	post_arrivals_record(&a, 6, 1400);
 	expect_take(&a, 100, 2, 1200);
 	expect_take(&a, 100, 4, 1400);
 	buf_free(&a.list);
@@ -74,7 +74,7 @@ TEST(a_reader_that_always_lags_needs_no_growing_list)
 	struct post_arrivals a = { 0 };
 
 	for (int64_t i = 1; i <= 1000; i++) {
-		post_arrivals_note(&a, a.unread + 1, 10 * i);
+		post_arrivals_record(&a, a.unread + 1, 10 * i);
 		if (i > 3)
 			expect_take(&a, 100, 1, 10 * (i - 3));
 	}
@@ -167,12 +167,12 @@ TEST(a_post_is_dated_after_the_last_one_but_never_after_now)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct post_dating d = { 1000, 9000,
-					 .last_wall_ms = rows[i].last_ms };
+		struct post_timestamps d = { 1000, 9000,
+					     .last_wall_ms = rows[i].last_ms };
 
-		post_dating_begin(&d, rows[i].times);
+		post_timestamps_begin(&d, rows[i].times);
 		for (size_t k = 0; k < COUNT_OF(rows[i].dates); k++) {
-			int64_t ms = post_dating_next(&d);
+			int64_t ms = post_timestamps_next(&d);
 
 			if (ms != rows[i].dates[k])
 				fail_msg("%s: post %zu has %lld", rows[i].what,

@@ -58,7 +58,7 @@ TEST(each_queue_has_its_order)
 		char order[5] = "";
 
 		for (int k = 0; k < WORK_SAMPLES; k++)
-			work_time_note(&work, rows[i].work_ms);
+			work_time_add_sample(&work, rows[i].work_ms);
 		for (size_t k = 0; rows[i].order[k] != '\0'; k++) {
 			turns[k] = (struct query_turn){
 				.work = &work,
@@ -104,7 +104,7 @@ TEST(a_few_slow_answers_make_no_query_hopeless)
 					  .within_ms = 4000 };
 
 		for (int k = 0; k < WORK_SAMPLES && rows[i].took_ms[k] > 0; k++)
-			work_time_note(&work, rows[i].took_ms[k]);
+			work_time_add_sample(&work, rows[i].took_ms[k]);
 		if ((query_order_next(&old, NOW) == &old) !=
 		    rows[i].keeps_order)
 			fail_msg("row %zu", i);
@@ -136,7 +136,7 @@ static int in_time(unsigned spread_ms)
 		now_ms = turns[n].arrived_ms;
 		t = take(&list, now_ms);
 		now_ms += took_ms;
-		work_time_note(&work, took_ms);
+		work_time_add_sample(&work, took_ms);
 		worked++;
 		useful += now_ms <= t->arrived_ms + t->within_ms;
 	}

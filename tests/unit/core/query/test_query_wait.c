@@ -5,7 +5,7 @@
 static void answer(struct answer_pace *p, int count, int64_t each_ms)
 {
 	for (int i = 0; i < count; i++)
-		answer_pace_note(p, p->since_ms + each_ms, each_ms);
+		answer_pace_add_sample(p, p->since_ms + each_ms, each_ms);
 }
 
 TEST(a_query_waits_only_if_its_turn_comes_in_time)
@@ -61,12 +61,12 @@ TEST(a_slow_program_that_answers_in_batches_gets_no_queue)
 	struct answer_pace p = { 0 };
 
 	for (int i = 0; i < 64; i++)
-		answer_pace_note(&p, 1500, 1500);
+		answer_pace_add_sample(&p, 1500, 1500);
 	answer_pace_resume(&p, 2000);
 	assert_false(query_may_wait(&p, 65, 2000, 32000));
 	/* These take long only because they queue in the program. */
 	for (int64_t took_ms = 100; took_ms <= 6400; took_ms += 100) {
-		answer_pace_note(&p, 2000 + took_ms, took_ms);
+		answer_pace_add_sample(&p, 2000 + took_ms, took_ms);
 		assert_true(query_may_wait(&p, 65, p.since_ms, 32000));
 	}
 	answer_pace_resume(&p, 9000);
@@ -92,7 +92,7 @@ TEST(a_quick_answer_before_a_slow_period_is_forgotten)
 	answer(&p, 1, 10);
 	answer_pace_resume(&p, 100);
 	for (int i = 0; i < 64; i++)
-		answer_pace_note(&p, 1600, 1500);
+		answer_pace_add_sample(&p, 1600, 1500);
 	answer_pace_resume(&p, 2000);
 	assert_false(query_may_wait(&p, 65, 2000, 32000));
 }

@@ -97,7 +97,7 @@ static bool ask(unsigned i)
 {
 	static struct member_record room[MEMBERS_MAX];
 	static struct addr sample[WANT_LIST_MAX];
-	struct msg_get_peer_list q = roster_question(w.roster, i);
+	struct msg_get_peer_list q = roster_next_request(w.roster, i);
 	struct msg_peer_list list = { .count = registry_count(w.seeds[i]),
 				      .peers.v = sample,
 				      .incarnation = w.starts[i] };
@@ -109,9 +109,10 @@ static bool ask(unsigned i)
 	else
 		registry_members(w.seeds[i], &q, room, &list);
 	if ((w.silent >> i & 1) == 0 &&
-	    roster_answer(w.roster, i, &list, w.now_ms, &pause_ms) == ERR_OK)
+	    roster_on_seed_reply(w.roster, i, &list, w.now_ms, &pause_ms) ==
+		    ERR_OK)
 		return pause_ms == 0;
-	roster_no_answer(w.roster, i);
+	roster_on_seed_failure(w.roster, i);
 	return false;
 }
 
@@ -130,18 +131,20 @@ static void pass(int64_t ms)
 							? ROSTER_ANSWERED
 							: ROSTER_REFUSED;
 
-			roster_dialed(w.roster, &id,
-				      w.cut_off ? ROSTER_SILENT : o, &found);
+			roster_on_dial_result(w.roster, &id,
+					      w.cut_off ? ROSTER_SILENT : o,
+					      &found);
 		}
 	}
 }
 
-#define AFTER(ms, text, members)                                              \
-	do {                                                                  \
-		pass(ms);                                                     \
-		assert_string_equal(buf_text(&w.events), text);               \
-		assert_int_equal(roster_each(w.roster, NULL, NULL), members); \
-		buf_reset(&w.events);                                         \
+#define AFTER(ms, text, members)                                               \
+	do {                                                                   \
+		pass(ms);                                                      \
+		assert_string_equal(buf_text(&w.events), text);                \
+		assert_int_equal(roster_for_each_member(w.roster, NULL, NULL), \
+				 members);                                     \
+		buf_reset(&w.events);                                          \
 	} while (0)
 #define NEXT(text, members) AFTER(ROSTER_POLL_MS, text, members)
 #define LONG_MS (2 * (int64_t)ROSTER_FORGET_MS)
@@ -266,11 +269,11 @@ STORY(changes_of_others_cost_a_narrow_list_nothing)
 	assert_true(ask(1));
 	kill_peer(ALL, 2);
 	enter(ALL, 3, 1);
-	q = roster_question(w.roster, 1);
+	q = roster_next_request(w.roster, 1);
 	registry_members(w.seeds[1], &q, room, &list);
 	assert_int_equal(list.members.n, 1);
 	assert_false(ask(1));
-	assert_true(roster_question(w.roster, 1).has_since);
+	assert_true(roster_next_request(w.roster, 1).has_since);
 }
 
 STORY(a_live_peer_stays_when_one_seed_drops_it)
@@ -409,7 +412,8 @@ STORY(a_sample_of_a_long_list_tells_of_no_change)
 		enter(A, port, 1);
 	pass(5000);
 	assert_string_equal(buf_text(&w.events), "");
-	assert_in_range(roster_each(w.roster, NULL, NULL), 1001, 1002);
+	assert_in_range(roster_for_each_member(w.roster, NULL, NULL), 1001,
+			1002);
 }
 
 STORY(a_lack_of_memory_loses_no_member)
@@ -427,6 +431,6 @@ STORY(pages_that_do_not_advance_are_refused)
 				      .next = 5 };
 	int64_t pause_ms;
 
-	assert_int_equal(roster_answer(w.roster, 0, &list, 0, &pause_ms),
+	assert_int_equal(roster_on_seed_reply(w.roster, 0, &list, 0, &pause_ms),
 			 ERR_SYNTAX);
 }

@@ -9,12 +9,12 @@ TEST(stamp_counts_only_after_its_time)
 {
 	struct timeline t = { 0 };
 
-	assert_int_equal(timeline_head(&t).seq, 0);
+	assert_int_equal(timeline_newest_stamp(&t).seq, 0);
 	timeline_add(&t, (struct stamp){ 9, 200 });
 	timeline_add(&t, (struct stamp){ 5, -100 });
-	assert_int_equal(timeline_before(&t, -100), 0);
-	assert_int_equal(timeline_before(&t, 200), 5);
-	assert_int_equal(timeline_before(&t, 201), 9);
+	assert_int_equal(timeline_last_seq_before(&t, -100), 0);
+	assert_int_equal(timeline_last_seq_before(&t, 200), 5);
+	assert_int_equal(timeline_last_seq_before(&t, 201), 9);
 	timeline_free(&t);
 }
 
@@ -32,10 +32,11 @@ static void check_merge(struct rng *rng, unsigned times)
 		for (; ms < times && best[ms] < seq; ms++)
 			best[ms] = seq;
 		for (unsigned i = 0; i < times; i++)
-			assert_in_range(timeline_before(&t, i + 1),
+			assert_in_range(timeline_last_seq_before(&t, i + 1),
 					times <= STAMPS_MAX ? best[i] : 0,
 					best[i]);
-		assert_int_equal(timeline_head(&t).seq, best[times - 1]);
+		assert_int_equal(timeline_newest_stamp(&t).seq,
+				 best[times - 1]);
 		assert_in_range(t.n, 1, STAMPS_MAX);
 		for (size_t i = 1; i < t.n; i++)
 			assert_true(t.v[i - 1].seq < t.v[i].seq &&
@@ -63,9 +64,9 @@ TEST(error_of_thinning_is_proportional_to_age)
 	for (int64_t ms = 1; ms <= end; ms++)
 		timeline_add(&t, (struct stamp){ (uint64_t)ms, ms });
 	for (int64_t age = 0; age < end; age++)
-		assert_in_range(
-			end - (int64_t)timeline_before(&t, end - age + 1), age,
-			2 * age + 1);
+		assert_in_range(end - (int64_t)timeline_last_seq_before(
+					      &t, end - age + 1),
+				age, 2 * age + 1);
 	timeline_free(&t);
 }
 
@@ -77,6 +78,6 @@ TEST(newest_stamp_is_kept_without_memory)
 	scarce_after(0, true);
 	timeline_add(&t, (struct stamp){ 2, 20 });
 	assert_int_equal(scarce_end(), 1);
-	assert_int_equal(timeline_head(&t).seq, 2);
+	assert_int_equal(timeline_newest_stamp(&t).seq, 2);
 	timeline_free(&t);
 }

@@ -521,9 +521,9 @@ EXCHANGE_TEST(answers_such_a_daemon_again_if_their_sums_have_crossed)
 	assert_int_equal(request_as(f, &m), 0);
 	answer(0, 1);
 	for (uint64_t round = 1; round <= 2; round++) {
-		hear_sums(0,
-			  (struct msg_sums){ round, .refused = true,
-					     .total = table_total(table()) });
+		hear_sums(0, (struct msg_sums){
+				     round, .refused = true,
+				     .total = table_checksum(table()) });
 		assert_non_null(sent(0));
 		assert_int_equal(sent(0)->round, round);
 	}

@@ -42,7 +42,7 @@ static struct value_outlook outlook(void)
 
 static bool is_doubted(const char *key)
 {
-	return doubts_have(&table()->doubts, text_of(key));
+	return doubts_contain(&table()->doubts, text_of(key));
 }
 
 static void hear_sums(uint8_t slot, uint64_t round, unsigned flags)
@@ -136,7 +136,7 @@ static struct sent sent(uint8_t slot)
 		struct bytes rest = m->values.records;
 
 		for (struct record r; record_next(&rest, &r); all.records++)
-			all.seals += owner_has_sealed(&r);
+			all.seals += owner_verify_record(&r);
 		all.serial = MAX(all.serial, m->values.serial);
 	}
 	return all;

@@ -8,7 +8,7 @@ static struct doubts d;
 static int teardown(void **state)
 {
 	(void)state;
-	doubts_end(&d);
+	doubts_clear(&d);
 	d.ends = 0;
 	return 0;
 }
@@ -17,7 +17,7 @@ static int teardown(void **state)
 
 static bool has(const char *key)
 {
-	return doubts_have(&d, text_of(key));
+	return doubts_contain(&d, text_of(key));
 }
 
 DOUBTS_TEST(a_doubt_concerns_only_its_key_until_all_end)
@@ -29,7 +29,7 @@ DOUBTS_TEST(a_doubt_concerns_only_its_key_until_all_end)
 	assert_int_equal(d.count, 2);
 	assert_true(has(OWNED "ab") && has("file~" OWNED "c"));
 	assert_false(has(OWNED "a") || has(OWNED "abc") || has(OWNED "c"));
-	doubts_end(&d);
+	doubts_clear(&d);
 	assert_false(doubts_exist(&d) || has(OWNED "ab"));
 	assert_int_equal(d.ends, 1);
 }
@@ -68,7 +68,7 @@ DOUBTS_TEST(beyond_the_limit_all_owned_keys_are_in_doubt)
 	assert_int_equal(d.lines.len, bytes);
 	doubts_restore(&copy, (struct plain_text){ d.lines.data, bytes });
 	assert_true(copy.all && copy.count == d.count);
-	doubts_end(&copy);
+	doubts_clear(&copy);
 }
 
 DOUBTS_TEST(without_memory_all_owned_keys_are_in_doubt)
@@ -78,7 +78,7 @@ DOUBTS_TEST(without_memory_all_owned_keys_are_in_doubt)
 		doubts_add(&d, text_of(OWNED "a"));
 		assert_int_not_equal(scarce_end(), 0);
 		assert_true(has(OWNED "a") && has(OWNED "b"));
-		doubts_end(&d);
+		doubts_clear(&d);
 	}
 }
 
@@ -104,6 +104,6 @@ DOUBTS_TEST(a_damaged_line_stands_for_all_keys_and_an_unfinished_one_for_none)
 		assert_int_equal(d.count, rows[i].count);
 		assert_int_equal(has(OWNED "other"), rows[i].all);
 		assert_int_equal(has(OWNED "a"), i > 0);
-		doubts_end(&d);
+		doubts_clear(&d);
 	}
 }

@@ -52,8 +52,9 @@ static const struct value *next_plain(const struct value_table *t, uint64_t *at,
 
 		if (value_record(v).deleted && v->serial <= deletions_after)
 			continue;
-		if (is_machine_key(key) ? *filter == MACHINE_MARK
-					: topic_passes(filter, key.at, key.n))
+		if (is_machine_key(key)
+			    ? *filter == MACHINE_MARK
+			    : topic_matches_filter(filter, key.at, key.n))
 			break;
 	}
 	return v;

@@ -102,8 +102,8 @@ TEST(takes_the_record_of_a_machine_however_full_it_is)
 
 TEST(stamps_writes_above_the_clock_and_the_key)
 {
-	struct stamping how = { text_of("me"), 100, COST(1) + COST(6), 0,
-				false };
+	struct stamp_options how = { text_of("me"), 100, COST(1) + COST(6), 0,
+				     false };
 	struct buf writes = { 0 }, out = { 0 };
 	struct value_table t = { 0 };
 	struct bytes rest;
@@ -113,20 +113,23 @@ TEST(stamps_writes_above_the_clock_and_the_key)
 	add_record(&writes, "a", 0, 0);
 	add_record(&writes, "b", 900, 5);
 	/* Each record grows by a byte for the longer writer. */
-	assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
-			 ERR_OK);
+	assert_int_equal(
+		table_assign_versions(&t, bytes_of(&writes), &how, &out),
+		ERR_OK);
 	rest = bytes_of(&out);
 	assert_true(record_next(&rest, &r) && r.version == 501);
 	assert_true(record_next(&rest, &r) && r.version == 100);
 	assert_text(r.writer, "me");
 	assert_int_equal(t.serial, 1);
 	how.limit = COST(1) + COST(5);
-	assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
-			 ERR_FULL);
+	assert_int_equal(
+		table_assign_versions(&t, bytes_of(&writes), &how, &out),
+		ERR_FULL);
 	assert_int_equal(merge(&t, "a", SEQ_MAX, 0), ERR_OK);
 	how.limit = TABLE_UNLIMITED;
-	assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
-			 ERR_RANGE);
+	assert_int_equal(
+		table_assign_versions(&t, bytes_of(&writes), &how, &out),
+		ERR_RANGE);
 	buf_free(&writes);
 	buf_free(&out);
 	table_free(&t);
@@ -144,8 +147,8 @@ TEST(never_raises_the_version_of_a_repeated_write)
 		{ 100, 5, ERR_OK, 100 },    { 300, 5, ERR_OK, 300 },
 		{ 100, 7, ERR_REFUSED, 0 }, { 300, DELETED, ERR_REFUSED, 0 },
 	};
-	const struct stamping how = { text_of("me"), 100, TABLE_UNLIMITED,
-				      TABLE_UNLIMITED, true };
+	const struct stamp_options how = { text_of("me"), 100, TABLE_UNLIMITED,
+					   TABLE_UNLIMITED, true };
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct buf write = { 0 }, out = { 0 };
@@ -156,8 +159,9 @@ TEST(never_raises_the_version_of_a_repeated_write)
 				merge(&t, "a", rows[i].version, rows[i].size),
 				ERR_OK);
 		add_record(&write, "a", 0, 5);
-		assert_int_equal(table_stamp(&t, bytes_of(&write), &how, &out),
-				 rows[i].result);
+		assert_int_equal(
+			table_assign_versions(&t, bytes_of(&write), &how, &out),
+			rows[i].result);
 		if (rows[i].result == ERR_OK)
 			assert_int_equal(first_record(bytes_of(&out)).version,
 					 rows[i].stamped);
@@ -252,13 +256,14 @@ TEST(limits_live_data_and_marks_apart)
 	assert_true(t.live == 1 && t.live_bytes == t.bytes);
 	assert_int_equal(merge(&t, "file~gone", 2, DELETED), ERR_OK);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		struct stamping how = { text_of("w"), 1, rows[i].limit,
-					rows[i].mark_limit, false };
+		struct stamp_options how = { text_of("w"), 1, rows[i].limit,
+					     rows[i].mark_limit, false };
 		struct buf in = { 0 }, out = { 0 };
 
 		add_record(&in, rows[i].key, 0, rows[i].size);
-		assert_int_equal(table_stamp(&t, bytes_of(&in), &how, &out),
-				 rows[i].result);
+		assert_int_equal(
+			table_assign_versions(&t, bytes_of(&in), &how, &out),
+			rows[i].result);
 		buf_free(&in);
 		buf_free(&out);
 	}
@@ -284,7 +289,7 @@ TEST(a_seal_is_stored_but_changes_neither_the_sums_nor_the_room)
 	assert_true(t.live_bytes == bare.bytes && t.owned_bytes == bare.bytes);
 	v = table_find(&t, text_of(OWNED "a"));
 	r = first_record((struct bytes){ v->encoded, value_size(v, true) });
-	assert_true(owner_has_sealed(&r));
+	assert_true(owner_verify_record(&r));
 	assert_int_equal(value_size(v, false), r.encoded.n);
 	assert_int_equal(merge_sealed(&t, OWNED "a", 3, DELETED, 0), ERR_OK);
 	assert_int_equal(t.owned_bytes, 0);
@@ -323,13 +328,14 @@ TEST(ordinary_values_and_deletions_keep_no_owner_from_writing)
 	assert_int_equal(merge(&t, "a", 1, 1000), ERR_OK);
 	assert_int_equal(merge(&t, "gone", 1, DELETED), ERR_OK);
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct stamping how = { .limit = rows[i].limit,
-					.mark_limit = rows[i].mark_limit };
+		struct stamp_options how = { .limit = rows[i].limit,
+					     .mark_limit = rows[i].mark_limit };
 		struct buf writes = { 0 }, out = { 0 };
 
 		for (size_t k = 0; k < 2 && rows[i].keys[k] != NULL; k++)
 			add_record(&writes, rows[i].keys[k], 0, 1000);
-		assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
+		assert_int_equal(table_assign_versions(&t, bytes_of(&writes),
+						       &how, &out),
 				 rows[i].result);
 		buf_free(&writes);
 		buf_free(&out);
