@@ -3,7 +3,7 @@
 #include "invariant.h"
 
 #include "engine/query/namesakes.h"
-#include "engine/query/sheet.h"
+#include "engine/query/results.h"
 
 #include <stddef.h>
 

@@ -12,14 +12,14 @@ WRAP(wait_record_round);
 
 /* Checks that each row's flags agree with its outcome, and that the tally
  * counts each row once. Returns the number of settled rows. */
-static size_t check_rows(const struct sheet *s)
+static size_t check_rows(const struct result_table *s)
 {
 	struct request q = { .selection = { "", "" } };
 	struct tally t = results_count_outcomes(s, &q);
 	size_t settled = 0, with[OUTCOME_UNKNOWN + 1] = { 0 };
 
 	for (size_t i = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
+		const struct result_row *r = &s->rows[i];
 
 		if (r->outcome == OUTCOME_UNREACHABLE && !r->settled)
 			INVARIANT(r->lost);
@@ -37,7 +37,7 @@ static size_t check_rows(const struct sheet *s)
 	return settled;
 }
 
-bool __wrap_results_parse_table(struct sheet *s, struct buf *text)
+bool __wrap_results_parse_table(struct result_table *s, struct buf *text)
 {
 	bool good = __real_results_parse_table(s, text);
 
@@ -48,8 +48,9 @@ bool __wrap_results_parse_table(struct sheet *s, struct buf *text)
 
 /* A daemon's new row keeps what its earlier row knew, and the table notices
  * the progress of its file, and its disappearance. */
-static void check_inherited(const struct sheet *s, const struct sheet_row *r,
-			    const struct sheet_row *before)
+static void check_inherited(const struct result_table *s,
+			    const struct result_row *r,
+			    const struct result_row *before)
 {
 	if (r->pipeline || before->pipeline ||
 	    snapshot_compare_addresses(r, before) != 0 ||
@@ -64,8 +65,10 @@ static void check_inherited(const struct sheet *s, const struct sheet_row *r,
 		INVARIANT(s->vanished);
 }
 
-bool __wrap_results_keep_missing_rows(struct sheet *s, const struct request *q,
-				      const struct sheet_row *earlier, size_t n)
+bool __wrap_results_keep_missing_rows(struct result_table *s,
+				      const struct request *q,
+				      const struct result_row *earlier,
+				      size_t n)
 {
 	size_t count = s->count;
 	bool good = __real_results_keep_missing_rows(s, q, earlier, n);
@@ -78,7 +81,8 @@ bool __wrap_results_keep_missing_rows(struct sheet *s, const struct request *q,
 }
 
 /* A receipt stays true, and only a pending member can extend the wait. */
-void __wrap_results_merge_receipts(struct sheet *s, struct sheet *round)
+void __wrap_results_merge_receipts(struct result_table *s,
+				   struct result_table *round)
 {
 	size_t settled = check_rows(s);
 
@@ -89,7 +93,8 @@ void __wrap_results_merge_receipts(struct sheet *s, struct sheet *round)
 }
 
 /* A printed row is marked, so that no later round prints it again. */
-void __wrap_results_print_rows(struct sheet *s, const struct sheet *whole,
+void __wrap_results_print_rows(struct result_table *s,
+			       const struct result_table *whole,
 			       const struct request *q, bool all,
 			       struct buf *out)
 {
@@ -104,7 +109,7 @@ void __wrap_results_print_rows(struct sheet *s, const struct sheet *whole,
  * members can be a final check, and a new census is never stale. */
 void __wrap_wait_record_round(struct wait_state *w, struct wait_step step,
 			      int64_t asked_ms, int64_t now_ms,
-			      const struct sheet *s)
+			      const struct result_table *s)
 {
 	unsigned rounds = w->rounds;
 

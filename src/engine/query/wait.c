@@ -11,11 +11,13 @@
 
 /* Describes the pending member that has downloaded the smallest share of its
  * file. Writes nothing if no download is incomplete. */
-static void describe_slowest_download(const struct sheet *s, struct buf *out)
+static void describe_slowest_download(const struct result_table *s,
+				      struct buf *out)
 {
 	uint64_t least = 100;
 
-	for (const struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
+	for (const struct result_row *r = s->rows; r < s->rows + s->count;
+	     r++) {
 		struct member_progress f = r->fetched;
 
 		if (r->settled || 100 * f.held >= least * f.size)
@@ -30,13 +32,14 @@ static void describe_slowest_download(const struct sheet *s, struct buf *out)
 }
 
 /* Updates the progress line, and prints the receipts that are final. */
-static void show_progress(struct sheet *s, const struct request *q,
+static void show_progress(struct result_table *s, const struct request *q,
 			  round_progress *show, struct buf *lines)
 {
 	size_t open = 0, failed = 0;
 	struct buf names = { 0 }, text = { 0 };
 
-	for (const struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
+	for (const struct result_row *r = s->rows; r < s->rows + s->count;
+	     r++) {
 		if (!r->settled)
 			census_append_member_name(&names, &open,
 						  "; pending: ", &r->member);
@@ -61,7 +64,7 @@ static enum err run_round(struct wait *w, struct request *q,
 {
 	int64_t asked_ms = clock_ms();
 	struct buf group = { 0 };
-	struct sheet next = { 0 };
+	struct result_table next = { 0 };
 	enum err e = ERR_NOMEM;
 
 	if (!step.everyone)
@@ -80,7 +83,7 @@ static enum err run_round(struct wait *w, struct request *q,
 		results_merge_receipts(&w->result_table, &next);
 	} else if (results_keep_missing_rows(&next, q, w->result_table.rows,
 					     w->result_table.count)) {
-		struct sheet earlier = w->result_table;
+		struct result_table earlier = w->result_table;
 
 		w->result_table = next;
 		next = earlier;
@@ -99,7 +102,7 @@ static enum err run_round(struct wait *w, struct request *q,
 	return e;
 }
 
-static void write_wait_summary(struct sheet *s, const struct request *q,
+static void write_wait_summary(struct result_table *s, const struct request *q,
 			       struct buf *out)
 {
 	struct tally t = results_count_outcomes(s, q);
@@ -182,7 +185,7 @@ enum err wait_run(struct wait *w, struct request *q,
 }
 
 static enum err run_round_in_process(void *options, struct request *q,
-				     struct sheet *out)
+				     struct result_table *out)
 {
 	struct round_options *o = options;
 	struct buf text = { 0 };

@@ -10,10 +10,12 @@
 
 struct wait {
 	struct wait_state state;
-	struct sheet result_table; /* The latest result of each member. */
+	struct result_table
+		result_table; /* The latest result of each member. */
 	/* Runs one round, and stores its results in the empty table *out. On
 	 * failure, out->notes has the reason. */
-	enum err (*round)(void *ctx, struct request *q, struct sheet *out);
+	enum err (*round)(void *ctx, struct request *q,
+			  struct result_table *out);
 	void *ctx;
 };
 

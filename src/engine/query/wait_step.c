@@ -57,7 +57,7 @@ static int64_t max_round_ms(const struct wait_state *w, const struct request *q)
 		       : MIN(MAX(w->wait_ms / 4, FILES_ROUND_MS), ROUND_MAX_MS);
 }
 
-static bool has_unreachable_member(const struct sheet *s)
+static bool has_unreachable_member(const struct result_table *s)
 {
 	for (size_t i = 0; i < s->count; i++)
 		if (s->rows[i].lost && !s->rows[i].settled)
@@ -74,7 +74,7 @@ static bool is_member_list_stale(const struct wait_state *w, int64_t now_ms)
 }
 
 static bool is_wait_over(const struct wait_state *w, int64_t now_ms,
-			 const struct request *q, const struct sheet *s)
+			 const struct request *q, const struct result_table *s)
 {
 	if (w->failed && s->count == 0)
 		return true;
@@ -97,7 +97,7 @@ static bool is_wait_over(const struct wait_state *w, int64_t now_ms,
  * --wait only to confirm a success, or to find a newly absent machine. */
 static bool needs_new_member_list(const struct wait_state *w, int64_t now_ms,
 				  bool everyone, bool succeeds,
-				  const struct sheet *s)
+				  const struct result_table *s)
 {
 	int64_t age_ms = now_ms - w->sought_ms - 2 * (int64_t)w->list_ms;
 	int64_t pause_ms = MIN(now_ms - w->begun_ms, w->end_ms - now_ms) / 3;
@@ -127,7 +127,8 @@ static int64_t next_round_start_ms(const struct wait_state *w,
 }
 
 struct wait_step wait_next_step(const struct wait_state *w, int64_t now_ms,
-				const struct request *q, const struct sheet *s)
+				const struct request *q,
+				const struct result_table *s)
 {
 	bool checks = request_asks_states(q), first = w->rounds == 0;
 	bool settled = !first && results_are_all_final(s);
@@ -181,7 +182,8 @@ void wait_extend_on_progress(struct wait_state *w, int64_t now_ms,
 }
 
 void wait_record_round(struct wait_state *w, struct wait_step step,
-		       int64_t asked_ms, int64_t now_ms, const struct sheet *s)
+		       int64_t asked_ms, int64_t now_ms,
+		       const struct result_table *s)
 {
 	int list_ms = s != NULL ? s->list_ms : 0;
 

@@ -3,7 +3,7 @@
 #ifndef QUERY_WAIT_STEP_H
 #define QUERY_WAIT_STEP_H
 
-#include "engine/query/sheet.h"
+#include "engine/query/results.h"
 
 enum wait_action {
 	/* Run a round that keeps asking each member while its answer is
@@ -57,11 +57,13 @@ void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
 /* Returns the next step of the wait, given the members' latest results in
  * `s`. */
 struct wait_step wait_next_step(const struct wait_state *w, int64_t now_ms,
-				const struct request *q, const struct sheet *s);
+				const struct request *q,
+				const struct result_table *s);
 /* Updates the state after the round for `step`. `s` has the results, or is NULL
  * if the round has failed. */
 void wait_record_round(struct wait_state *w, struct wait_step step,
-		       int64_t asked_ms, int64_t now_ms, const struct sheet *s);
+		       int64_t asked_ms, int64_t now_ms,
+		       const struct result_table *s);
 /* Restarts the --wait period if a member is receiving fast enough: `gained` is
  * how many messages or writes it has newly confirmed in the round that ends
  * now. Call this before wait_record_round. */

@@ -30,9 +30,9 @@ static struct request request_of(enum kind kind, struct buf *stamps)
 				 .selection = { "", "" } };
 }
 
-static struct sheet parse_result_table(const char *text)
+static struct result_table parse_result_table(const char *text)
 {
-	struct sheet s = { 0 };
+	struct result_table s = { 0 };
 	struct buf copy = { 0 };
 
 	buf_str(&copy, text);
@@ -239,7 +239,7 @@ TEST(the_next_step_follows_from_the_time_and_the_members)
 	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
 		struct buf stamps = { 0 }, text = { 0 };
 		struct request q = request_of(r->kind, &stamps);
-		struct sheet s = parse_result_table(r->members);
+		struct result_table s = parse_result_table(r->members);
 		struct wait_state w = r->state;
 
 		wait_begin(&w, T0, 60000, 0);
@@ -261,8 +261,9 @@ TEST(a_write_to_many_members_gets_a_head_start)
 
 	wait_begin(&w, T0, 60000, 0);
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		static struct sheet_row members[900];
-		struct sheet s = { .rows = members, .count = rows[i][0] };
+		static struct result_row members[900];
+		struct result_table s = { .rows = members,
+					  .count = rows[i][0] };
 		struct wait_step step = wait_next_step(&w, T0, &q, &s);
 
 		assert_int_equal(step.action, WAIT_SLEEP);
@@ -291,7 +292,7 @@ TEST(a_first_round_is_final_only_without_time_or_reason_to_wait)
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		struct wait_step step = { WAIT_ASK, T0 + 2000, rows[i].everyone,
 					  true };
-		struct sheet s = parse_result_table(rows[i].members);
+		struct result_table s = parse_result_table(rows[i].members);
 		struct wait_state w = { 0 };
 
 		s.list_ms = rows[i].list_ms;
@@ -308,10 +309,10 @@ TEST(a_list_is_stale_unless_a_census_has_renewed_it)
 	wait_record_round(&w, (struct wait_step){ .relists = true }, T0 + 900,
 			  T0 + 950, NULL);
 	wait_record_round(&w, (struct wait_step){ 0 }, T0 + 1000, T0 + 1050,
-			  &(struct sheet){ 0 });
+			  &(struct result_table){ 0 });
 	assert_true(w.stale);
 	wait_record_round(&w, (struct wait_step){ 0 }, T0 + 2000, T0 + 2050,
-			  &(struct sheet){ .list_ms = 10 });
+			  &(struct result_table){ .list_ms = 10 });
 	assert_false(w.stale);
 }
 
@@ -327,7 +328,7 @@ TEST(the_list_before_the_write_counts_and_progress_restarts_the_wait)
 		wait_begin(&w, T0, rows[i][0], rows[i][1]);
 		assert_int_equal(w.end_ms, T0 + rows[i][2]);
 		wait_record_round(&w, (struct wait_step){ 0 }, T0, T0 + 400,
-				  &(struct sheet){ .progressed = true });
+				  &(struct result_table){ .progressed = true });
 		assert_int_equal(w.end_ms, T0 + 400 + rows[i][0]);
 	}
 }
@@ -384,7 +385,7 @@ static int64_t run(enum kind kind, const char *members, int wait_ms, int rtt_ms)
 {
 	struct buf stamps = { 0 };
 	struct request q = request_of(kind, &stamps);
-	struct sheet s = parse_result_table(members);
+	struct result_table s = parse_result_table(members);
 	struct wait_state w = { LIST(-5 * rtt_ms, 5 * rtt_ms) };
 	int64_t now_ms = T0;
 
@@ -438,7 +439,7 @@ static enum outcome run_move(int gone_ms, int back_ms, int list_ms,
 	const char *seen = MACHINE("unreachable\t0", "0");
 	struct buf stamps = { 0 };
 	struct request q = request_of(APPLIED, &stamps);
-	struct sheet s = parse_result_table(seen);
+	struct result_table s = parse_result_table(seen);
 	struct wait_state w = { LIST(-list_ms, list_ms) };
 	int64_t now_ms = T0;
 	enum outcome result;
@@ -448,7 +449,7 @@ static enum outcome run_move(int gone_ms, int back_ms, int list_ms,
 	     (step = wait_next_step(&w, now_ms, &q, &s)).action !=
 	     WAIT_FINISH;) {
 		int64_t asked_ms = now_ms;
-		struct sheet next;
+		struct result_table next;
 
 		if (step.action == WAIT_SLEEP) {
 			now_ms = step.until_ms;
@@ -500,7 +501,7 @@ TEST(machines_that_vanish_one_after_another_delay_the_end_once)
 	struct wait_step check = { WAIT_CHECK, 0, true, true };
 	struct buf stamps = { 0 };
 	struct request q = request_of(APPLIED, &stamps);
-	struct sheet s = parse_result_table(MACHINE("absent\t0", "0"));
+	struct result_table s = parse_result_table(MACHINE("absent\t0", "0"));
 	struct wait_state w = { 0 };
 
 	s.vanished = true;

@@ -12,7 +12,7 @@
 #define PEER_CMD_QUERY_H
 
 #include "io/settings/options.h"
-#include "engine/query/sheet.h"
+#include "engine/query/results.h"
 
 /* Waits for the receipts of the messages in `sent`. Call it after the sender
  * has left the network. */
@@ -22,7 +22,8 @@ int command_confirm(struct options *o, const struct published *sent);
 void query_request_from_options(const struct options *o, struct request *q);
 /* Runs one round, directly or through the daemon, and stores the results in the
  * empty table *out. On failure, out->notes has the reason. */
-int query_round(const struct options *o, struct request *q, struct sheet *out);
+int query_round(const struct options *o, struct request *q,
+		struct result_table *out);
 /* Replaces the progress line, if stderr is a terminal that can erase it. */
 void query_show_progress_line(const char *text);
 /* Returns a remark for the summary line: a write goes to all machines, not only

@@ -30,7 +30,7 @@ struct batches {
 	const struct options *options;
 	struct request *request;
 	/* The members to query, as listed when the command started. */
-	struct sheet plan;
+	struct result_table plan;
 	struct tally tally;
 	bool stopped;
 	/* The number of members that restarted before they answered. */
@@ -38,12 +38,12 @@ struct batches {
 	struct buf lines, summary;
 };
 
-static void count_and_print_rows(struct batches *b, struct sheet *s)
+static void count_and_print_rows(struct batches *b, struct result_table *s)
 {
 	char text[80];
 
 	for (size_t i = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
+		const struct result_row *r = &s->rows[i];
 
 		tally_add(&b->tally, b->request, r->outcome);
 		b->stopped |=
@@ -57,7 +57,7 @@ static void count_and_print_rows(struct batches *b, struct sheet *s)
 	query_print_progress(&b->lines, text);
 }
 
-static void set_outcome(struct sheet_row *r, enum outcome outcome)
+static void set_outcome(struct result_row *r, enum outcome outcome)
 {
 	if (r->outcome == outcome)
 		return;
@@ -68,8 +68,9 @@ static void set_outcome(struct sheet_row *r, enum outcome outcome)
 
 /* Pings the members whose result is still pending, also at a new address, and
  * stores the results in *pings. */
-static void ping_pending_members(const struct batches *b, const struct sheet *s,
-				 struct sheet *pings)
+static void ping_pending_members(const struct batches *b,
+				 const struct result_table *s,
+				 struct result_table *pings)
 {
 	static struct options brief;
 	struct request q = { .name = CONFIG_QUERY_PING };
@@ -110,12 +111,12 @@ static void sleep_before_ping(int64_t begun_ms, int64_t end_ms)
  * restarted along with the previous group. Also marks members that share their
  * name with another daemon. */
 static void wait_until_group_listed(const struct batches *b,
-				    struct sheet *group)
+				    struct result_table *group)
 {
 	int64_t begun_ms = clock_ms(), end_ms = begun_ms + b->options->wait_ms;
 
 	for (bool listed;; sleep_before_ping(begun_ms, end_ms)) {
-		struct sheet pings = { 0 };
+		struct result_table pings = { 0 };
 
 		ping_pending_members(b, group, &pings);
 		for (size_t i = 0; i < pings.count; i++)
@@ -134,25 +135,25 @@ static void wait_until_group_listed(const struct batches *b,
 
 /* Waits until the members answer with a new incarnation. A restart may have cut
  * off the query's answer, so `disconnected` can still become a success. */
-static void await_restarts(struct batches *b, struct sheet *s)
+static void await_restarts(struct batches *b, struct result_table *s)
 {
 	int64_t begun_ms = clock_ms(), end_ms = b->request->deadline_ms;
 	size_t open = 0;
 
 	for (size_t i = 0; i < s->count; i++) {
-		struct sheet_row *r = &s->rows[i];
+		struct result_row *r = &s->rows[i];
 
 		r->settled = r->outcome != OUTCOME_OK &&
 			     r->outcome != OUTCOME_DISCONNECTED;
 		open += !r->settled;
 	}
 	while (open > 0) {
-		struct sheet pings = { 0 };
+		struct result_table pings = { 0 };
 
 		sleep_before_ping(begun_ms, end_ms);
 		ping_pending_members(b, s, &pings);
 		for (size_t i = 0; i < s->count; i++) {
-			struct sheet_row *r = &s->rows[i];
+			struct result_row *r = &s->rows[i];
 			enum outcome now = results_restart_outcome(&pings, r);
 
 			if (r->settled ||
@@ -171,10 +172,11 @@ static void await_restarts(struct batches *b, struct sheet *s)
 /* Runs the query on one group of members, and prints their results. `own` says
  * that the group is the local daemon, which may restart while it serves the
  * request. */
-static int query_member_group(struct batches *b, struct sheet group, bool own)
+static int query_member_group(struct batches *b, struct result_table group,
+			      bool own)
 {
 	struct request *q = b->request;
-	struct sheet results = { 0 }, *rows = &group;
+	struct result_table results = { 0 }, *rows = &group;
 	struct buf text = { 0 };
 	int status = EXIT_FAILED;
 	bool lost;
@@ -210,12 +212,13 @@ static int query_member_group(struct batches *b, struct sheet group, bool own)
 /* Moves the rows of members that will not be queried to the front, and returns
  * how many rows it has put there. If `last` is given, the rows with any other
  * address are moved too, so that `last` ends up at the back. */
-static size_t move_rows_to_front(struct sheet *s, const struct addr *last)
+static size_t move_rows_to_front(struct result_table *s,
+				 const struct addr *last)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < s->count; i++) {
-		struct sheet_row row = s->rows[i];
+		struct result_row row = s->rows[i];
 
 		if (row.outcome == OUTCOME_NOT_STARTED &&
 		    (last == NULL || addr_equal(&row.member.id.addr, last)))
@@ -232,7 +235,7 @@ static size_t move_rows_to_front(struct sheet *s, const struct addr *last)
 static int query_all_groups(struct batches *b)
 {
 	const struct options *o = b->options;
-	struct sheet *plan = &b->plan;
+	struct result_table *plan = &b->plan;
 	struct attach own = { 0 };
 	bool has_own =
 		o->await_restart && attach_probe(options_profile(o), &own);
@@ -241,14 +244,16 @@ static int query_all_groups(struct batches *b)
 				: plan->count;
 	int status = EXIT_DONE;
 
-	count_and_print_rows(b, &(struct sheet){ plan->rows, .count = done });
+	count_and_print_rows(
+		b, &(struct result_table){ plan->rows, .count = done });
 	/* Machines that were absent from the start do not stop the other
 	 * groups. */
 	b->stopped = false;
 	while (done < plan->count) {
-		struct sheet group = { plan->rows + done,
-				       .count = done < others ? others - done
-							      : 1 };
+		struct result_table group = { plan->rows + done,
+					      .count = done < others
+							       ? others - done
+							       : 1 };
 
 		if (o->batch > 0 && group.count > o->batch)
 			group.count = (size_t)o->batch;
@@ -264,7 +269,7 @@ static int query_all_groups(struct batches *b)
 static int run_batches(struct batches *b)
 {
 	struct request *q = b->request;
-	struct sheet *plan = &b->plan;
+	struct result_table *plan = &b->plan;
 	int status;
 
 	q->lists = true;

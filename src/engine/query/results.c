@@ -1,4 +1,4 @@
-#include "engine/query/sheet.h"
+#include "engine/query/results.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,9 +28,10 @@ void results_format_row(const struct member_result *r, const struct request *q,
 	buf_char(out, '\n');
 }
 
-static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
+static bool add_row(struct result_table *s, struct result_row row,
+		    const char *line)
 {
-	struct sheet_row *v = realloc(s->rows, (s->count + 1) * sizeof *v);
+	struct result_row *v = realloc(s->rows, (s->count + 1) * sizeof *v);
 
 	if (v == NULL)
 		return false;
@@ -42,16 +43,16 @@ static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
 
 /* Raises s->gained to the number of messages or writes that a pending member
  * has confirmed beyond `position`. */
-static void update_max_progress(struct sheet *s, const struct sheet_row *r,
-				uint64_t position)
+static void update_max_progress(struct result_table *s,
+				const struct result_row *r, uint64_t position)
 {
 	if (!r->settled && r->fetched.mark > position + s->gained)
 		s->gained = r->fetched.mark - position;
 }
 
-static bool parse_row(struct sheet *s, char *text)
+static bool parse_row(struct result_table *s, char *text)
 {
-	struct sheet_row row = { 0 };
+	struct result_row row = { 0 };
 	struct member_record *m = &row.member;
 	char *f[FIELDS], *rest;
 
@@ -98,12 +99,12 @@ static int compare_rows_by_name(const void *a, const void *b)
 	return order != 0 ? order : snapshot_compare_addresses(a, b);
 }
 
-static void mark_duplicate_names(struct sheet *s)
+static void mark_duplicate_names(struct result_table *s)
 {
-	struct sheet_row *last = NULL;
+	struct result_row *last = NULL;
 
 	for (size_t i = 0; i < s->count; i++) {
-		struct sheet_row *r = &s->rows[i];
+		struct result_row *r = &s->rows[i];
 
 		if (r->pipeline || r->doubtful ||
 		    r->outcome == OUTCOME_NOT_STARTED)
@@ -114,7 +115,7 @@ static void mark_duplicate_names(struct sheet *s)
 	}
 }
 
-bool results_parse_table(struct sheet *s, struct buf *text)
+bool results_parse_table(struct result_table *s, struct buf *text)
 {
 	char *rest = buf_text(text) != NULL ? text->data : NULL;
 	const char *head = rest != NULL ? strsep(&rest, "\n") : "";
@@ -138,7 +139,7 @@ bool results_parse_table(struct sheet *s, struct buf *text)
 
 /* Returns whether the name alone identifies the row's member, so that it can be
  * followed to another address. */
-static bool is_identified_by_name(const struct sheet_row *r)
+static bool is_identified_by_name(const struct result_row *r)
 {
 	return !r->ambiguous && !r->pipeline &&
 	       *about_split(r->member.about).name != '\0';
@@ -147,8 +148,8 @@ static bool is_identified_by_name(const struct sheet_row *r)
 /* Returns whether two rows describe the same member. For a pipeline the exact
  * identity must match, so that it cannot answer in place of a daemon of its
  * name. */
-static bool is_same_member(const struct sheet_row *r,
-			   const struct sheet_row *before)
+static bool is_same_member(const struct result_row *r,
+			   const struct result_row *before)
 {
 	if (r->pipeline || before->pipeline)
 		return before->member.state != MEMBER_ABSENT &&
@@ -160,12 +161,13 @@ static bool is_same_member(const struct sheet_row *r,
 
 /* Merges the flags and progress of an earlier row into the same member's row in
  * `s`. Returns false if `s` has no row for that member. */
-static bool merge_earlier_row(struct sheet *s, const struct sheet_row *before)
+static bool merge_earlier_row(struct result_table *s,
+			      const struct result_row *before)
 {
 	bool found = false;
 
 	for (size_t i = 0; i < s->count; i++) {
-		struct sheet_row *r = &s->rows[i];
+		struct result_row *r = &s->rows[i];
 
 		if (!is_same_member(r, before))
 			continue;
@@ -186,13 +188,13 @@ static bool merge_earlier_row(struct sheet *s, const struct sheet_row *before)
 	return found;
 }
 
-enum outcome results_restart_outcome(const struct sheet *pings,
-				     const struct sheet_row *before)
+enum outcome results_restart_outcome(const struct result_table *pings,
+				     const struct result_row *before)
 {
 	enum outcome result = OUTCOME_NOT_RETURNED;
 
 	for (size_t i = 0; i < pings->count; i++) {
-		const struct sheet_row *r = &pings->rows[i];
+		const struct result_row *r = &pings->rows[i];
 
 		if (r->outcome != OUTCOME_OK || !is_same_member(r, before))
 			continue;
@@ -203,16 +205,16 @@ enum outcome results_restart_outcome(const struct sheet *pings,
 	return result;
 }
 
-bool results_keep_missing_rows(struct sheet *s, const struct request *q,
-			       const struct sheet_row *earlier, size_t n)
+bool results_keep_missing_rows(struct result_table *s, const struct request *q,
+			       const struct result_row *earlier, size_t n)
 {
 	bool good = true;
 
 	for (size_t i = 0; i < n && good; i++) {
-		const struct sheet_row *r = &earlier[i];
-		struct sheet_row gone = { r->member, OUTCOME_UNREACHABLE,
-					  .ambiguous = r->ambiguous,
-					  .lost = true };
+		const struct result_row *r = &earlier[i];
+		struct result_row gone = { r->member, OUTCOME_UNREACHABLE,
+					   .ambiguous = r->ambiguous,
+					   .lost = true };
 		enum standing was = request_classify_outcome(q, r->outcome);
 
 		if (merge_earlier_row(s, r))
@@ -226,16 +228,16 @@ bool results_keep_missing_rows(struct sheet *s, const struct request *q,
 	return good;
 }
 
-void results_merge_receipts(struct sheet *s, struct sheet *round)
+void results_merge_receipts(struct result_table *s, struct result_table *round)
 {
 	s->gained = 0;
 	for (size_t i = s->count; i-- > 0;) {
-		struct sheet_row *r = &s->rows[i];
+		struct result_row *r = &s->rows[i];
 		bool superseded = false;
 
 		r->lost = !r->settled;
 		for (size_t k = 0; k < round->count && !r->settled; k++) {
-			struct sheet_row *answer = &round->rows[k];
+			struct result_row *answer = &round->rows[k];
 
 			superseded |=
 				answer->previous != 0 &&
@@ -266,10 +268,11 @@ void results_merge_receipts(struct sheet *s, struct sheet *round)
 	buf_str(&s->notes, buf_said(&round->notes));
 }
 
-void results_list_pending_members(const struct sheet *s, struct buf *group)
+void results_list_pending_members(const struct result_table *s,
+				  struct buf *group)
 {
 	for (size_t i = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
+		const struct result_row *r = &s->rows[i];
 
 		if (!r->settled)
 			request_add_member(group, &r->member, false);
@@ -293,7 +296,7 @@ size_t results_confirmed_key_count(const char *group,
 	return at != NULL ? strtoul(at + n, NULL, 10) : 0;
 }
 
-struct tally results_count_outcomes(const struct sheet *s,
+struct tally results_count_outcomes(const struct result_table *s,
 				    const struct request *q)
 {
 	struct tally t = { 0 };
@@ -303,7 +306,7 @@ struct tally results_count_outcomes(const struct sheet *s,
 	return t;
 }
 
-bool results_are_all_final(const struct sheet *s)
+bool results_are_all_final(const struct result_table *s)
 {
 	for (size_t i = 0; i < s->count; i++)
 		if (!s->rows[i].settled)
@@ -311,8 +314,8 @@ bool results_are_all_final(const struct sheet *s)
 	return true;
 }
 
-enum sheet_verdict results_overall_verdict(const struct sheet *s,
-					   const struct request *q)
+enum results_verdict results_overall_verdict(const struct result_table *s,
+					     const struct request *q)
 {
 	struct tally t = results_count_outcomes(s, q);
 	bool open = (s->partial || s->unequal) && t.ok == t.asked;
@@ -334,7 +337,8 @@ static void print_line(const char *line, bool terminal, struct buf *out)
 		buf_fmt(out, "%.*s\n", (int)strcspn(tall + 1, "\t"), tall + 1);
 }
 
-void results_print_rows(struct sheet *s, const struct sheet *whole,
+void results_print_rows(struct result_table *s,
+			const struct result_table *whole,
 			const struct request *q, bool all, struct buf *out)
 {
 	struct columns columns = { 0 };
@@ -342,7 +346,7 @@ void results_print_rows(struct sheet *s, const struct sheet *whole,
 	for (size_t i = 0; i < whole->count; i++)
 		columns_widen_to_fit(&columns, &whole->rows[i].member);
 	for (size_t i = 0; i < s->count; i++) {
-		struct sheet_row *r = &s->rows[i];
+		struct result_row *r = &s->rows[i];
 
 		if (r->printed || !(all || r->settled) ||
 		    !request_prints_outcome(q, r->outcome))
@@ -358,11 +362,11 @@ void results_print_rows(struct sheet *s, const struct sheet *whole,
 	}
 }
 
-void results_free_table(struct sheet *s)
+void results_free_table(struct result_table *s)
 {
 	for (size_t i = 0; i < s->count; i++)
 		free(s->rows[i].line);
 	free(s->rows);
 	buf_free(&s->notes);
-	*s = (struct sheet){ 0 };
+	*s = (struct result_table){ 0 };
 }

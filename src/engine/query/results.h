@@ -30,7 +30,7 @@
  * may still have carried it out. */
 #define RESULTS_LOST "no results from "
 
-struct sheet_row {
+struct result_row {
 	struct member_record member;
 	enum outcome outcome;
 	/* The outcome is final: asking again would not change it. */
@@ -56,10 +56,10 @@ struct sheet_row {
 };
 
 /* The members' results. A zeroed struct is an empty table. */
-struct sheet {
+struct result_table {
 	/* Sorted by name when parsed; merging rounds does not keep that
 	 * order. */
-	struct sheet_row *rows;
+	struct result_row *rows;
 	size_t count;
 	bool partial, unequal, uncovered;
 	/* Some member's download of a file has advanced since the previous
@@ -78,49 +78,51 @@ struct sheet {
 	struct buf notes;
 };
 
-enum sheet_verdict { RESULTS_MET, RESULTS_FAILED, RESULTS_PENDING };
+enum results_verdict { RESULTS_MET, RESULTS_FAILED, RESULTS_PENDING };
 
 /* Appends a member's result as one line of the table's text form. */
 void results_format_row(const struct member_result *r, const struct request *q,
 			struct columns c, struct buf *out);
 /* Parses the text into an empty table, and modifies the text in doing so. On
  * failure it returns false, with the reason in s->notes. */
-bool MUST_CHECK results_parse_table(struct sheet *s, struct buf *text);
+bool MUST_CHECK results_parse_table(struct result_table *s, struct buf *text);
 /* Carries earlier rows over into a new round's table: members that the round
  * did not ask, and members that have left the list, which must not turn a
  * failure into a success. Returns false when out of memory. */
-bool MUST_CHECK results_keep_missing_rows(struct sheet *s,
+bool MUST_CHECK results_keep_missing_rows(struct result_table *s,
 					  const struct request *q,
-					  const struct sheet_row *earlier,
+					  const struct result_row *earlier,
 					  size_t n);
 /* Updates the pending rows of `s` with the receipts of a later round. New
  * members are added only if they are `skipped`. A row is dropped only if its
  * member is silent, and has answered elsewhere after a restart. */
-void results_merge_receipts(struct sheet *s, struct sheet *round);
+void results_merge_receipts(struct result_table *s, struct result_table *round);
 /* Appends the members whose result is still pending to a text for
  * request.group. */
-void results_list_pending_members(const struct sheet *s, struct buf *group);
+void results_list_pending_members(const struct result_table *s,
+				  struct buf *group);
 /* Returns how many keys the member has already confirmed, according to a text
  * from results_list_pending_members. Returns 0 if the text does not say. */
 size_t results_confirmed_key_count(const char *group,
 				   const struct member_record *m);
 /* Returns the outcome for --await-restart: OUTCOME_OK if the member of the row
  * `before` has answered a ping with a new incarnation. */
-enum outcome results_restart_outcome(const struct sheet *pings,
-				     const struct sheet_row *before);
-struct tally results_count_outcomes(const struct sheet *s,
+enum outcome results_restart_outcome(const struct result_table *pings,
+				     const struct result_row *before);
+struct tally results_count_outcomes(const struct result_table *s,
 				    const struct request *q);
 /* Returns whether every member's result is final. */
-bool results_are_all_final(const struct sheet *s);
+bool results_are_all_final(const struct result_table *s);
 /* Decides the exit status. RESULTS_PENDING is a failure that waiting may
  * resolve. */
-enum sheet_verdict results_overall_verdict(const struct sheet *s,
-					   const struct request *q);
+enum results_verdict results_overall_verdict(const struct result_table *s,
+					     const struct request *q);
 /* Appends the output lines of the rows that are not printed yet. Unless `all`
  * is set, pending rows are left for later. The columns are wide enough for all
  * members of `whole`. */
-void results_print_rows(struct sheet *s, const struct sheet *whole,
+void results_print_rows(struct result_table *s,
+			const struct result_table *whole,
 			const struct request *q, bool all, struct buf *out);
-void results_free_table(struct sheet *s);
+void results_free_table(struct result_table *s);
 
 #endif

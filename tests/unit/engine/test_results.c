@@ -1,5 +1,5 @@
 /* The decision behind the exit status of --applied. */
-#include "engine/query/sheet.h"
+#include "engine/query/results.h"
 
 #include "test.h"
 
@@ -14,7 +14,7 @@
 
 static const struct row {
 	const char *earlier, *now;
-	enum sheet_verdict verdict;
+	enum results_verdict verdict;
 	const char *tags;
 	uint64_t expect;
 } table[] = {
@@ -76,7 +76,7 @@ static const struct row {
 	  .verdict = RESULTS_MET }, /* it was forgotten */
 };
 
-static bool parse(struct sheet *s, const char *text)
+static bool parse(struct result_table *s, const char *text)
 {
 	struct buf copy = { 0 };
 	bool good;
@@ -94,7 +94,7 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 				     .expect = r->expect,
 				     .selection = { r->tags ? r->tags : "",
 						    "" } };
-		struct sheet earlier = { 0 }, now = { 0 };
+		struct result_table earlier = { 0 }, now = { 0 };
 
 		assert_true(parse(&earlier, r->earlier) && parse(&now, r->now));
 		assert_true(results_keep_missing_rows(&now, &q, earlier.rows,
@@ -141,12 +141,12 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct sheet s = { 0 }, round = { 0 };
+		struct result_table s = { 0 }, round = { 0 };
 		struct buf results = { 0 };
 
 		assert_true(parse(&s, rows[i][0]) && parse(&round, rows[i][1]));
 		results_merge_receipts(&s, &round);
-		for (struct sheet_row *r = s.rows; r < s.rows + s.count; r++)
+		for (struct result_row *r = s.rows; r < s.rows + s.count; r++)
 			buf_fmt(&results, "%s%s ", outcome_to_word(r->outcome),
 				r->lost && !r->settled ? "?" : "");
 		assert_string_equal(buf_said(&results), rows[i][2]);
@@ -158,7 +158,7 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 
 TEST(a_clone_gives_no_receipt_after_a_round_that_has_left_it_out)
 {
-	struct sheet s = { 0 }, alone = { 0 }, clone = { 0 };
+	struct result_table s = { 0 }, alone = { 0 }, clone = { 0 };
 
 	assert_true(parse(&s, ALL "unreachable\t0" B "ok\t1" B_MOVED) &&
 		    parse(&alone, ALL "unconfirmed\t0" B) &&
@@ -174,7 +174,7 @@ TEST(a_clone_gives_no_receipt_after_a_round_that_has_left_it_out)
 TEST(a_daemon_that_has_answered_is_never_doubtful)
 {
 	struct request q = { .applied = true, .selection = { "", "" } };
-	struct sheet earlier = { 0 }, now = { 0 };
+	struct result_table earlier = { 0 }, now = { 0 };
 
 	assert_true(parse(&earlier, ALL "running\t0" B) &&
 		    parse(&now, ALL "unreachable\t0d" B) &&
@@ -201,7 +201,7 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct sheet before = { 0 }, pings = { 0 };
+		struct result_table before = { 0 }, pings = { 0 };
 
 		assert_true(parse(&before, rows[i][0]) &&
 			    parse(&pings, rows[i][1]));
@@ -220,10 +220,10 @@ TEST(only_new_bytes_are_progress)
 					      ALL "unreachable\t0" B,
 					      ALL "fetching\t0 0 0 1 9 5" B,
 					      ALL "fetching\t0 0 0 1 9 6" B };
-	struct sheet last = { 0 };
+	struct result_table last = { 0 };
 
 	for (size_t i = 0; i < COUNT_OF(rounds); i++) {
-		struct sheet s = { 0 };
+		struct result_table s = { 0 };
 
 		assert_true(parse(&s, rounds[i]) &&
 			    results_keep_missing_rows(&s,
@@ -250,10 +250,10 @@ TEST(only_an_open_row_gains_messages)
 		{ ALL LACKS(36, 36) A LACKS(1, 1) B_AGAIN, 7 },
 		{ ALL "ok\t1 0 0 40 0 900" A LACKS(1, 1) B_AGAIN, 0 },
 	};
-	struct sheet s = { 0 };
+	struct result_table s = { 0 };
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct sheet round = { 0 };
+		struct result_table round = { 0 };
 
 		assert_true(parse(i == 0 ? &s : &round, rows[i].round));
 		if (i > 0)
@@ -264,13 +264,13 @@ TEST(only_an_open_row_gains_messages)
 	results_free_table(&s);
 }
 
-TEST(other_text_is_no_sheet)
+TEST(other_text_is_no_result_table)
 {
 	const char *texts[] = { "", "applied\t1" A, GOOD "failed\t1\t1\n",
 				GOOD "failed\t1\t1\tnowhere\tb\tline\n" };
 
 	for (size_t i = 0; i < COUNT_OF(texts); i++) {
-		struct sheet s = { 0 };
+		struct result_table s = { 0 };
 
 		assert_false(parse(&s, texts[i]));
 		results_free_table(&s);
@@ -280,7 +280,7 @@ TEST(other_text_is_no_sheet)
 TEST(a_group_has_the_passed_keys_of_each_pending_member)
 {
 	const size_t passed[] = { 999, 0, 7 };
-	struct sheet s = { 0 };
+	struct result_table s = { 0 };
 	struct buf group = { 0 };
 
 	assert_true(parse(&s, ALL "running\t0 999 40" A "running\t0" B
@@ -304,7 +304,7 @@ TEST(only_a_daemon_with_a_unique_name_is_sought_at_other_addresses)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct sheet s = { 0 };
+		struct result_table s = { 0 };
 		struct buf group = { 0 };
 
 		assert_true(parse(&s, rows[i][0]));
