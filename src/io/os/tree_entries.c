@@ -41,8 +41,11 @@ bool tree_list(int folder, struct buf *names)
 	DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
 	const struct dirent *e;
 
-	if (stream == NULL)
+	if (stream == NULL) {
+		if (fd >= 0)
+			(void)close(fd);
 		return false;
+	}
 	rewinddir(stream);
 	do {
 		errno = 0;
