@@ -364,15 +364,30 @@ static void hand_over(struct member *me, struct link *l, struct reading *r,
 		hub_on_arrivals(me->hub, l, r->v + from, n - from, news);
 }
 
+/* The hub answers these frames at once, and logs the answer. So they are logged
+ * before the hub gets them. A message is logged afterwards, if it was new. */
+static bool is_request(const struct arrival *a)
+{
+	enum message_type type = a->control.type;
+
+	return a->messages == NULL &&
+	       (type == MSG_LIVELINESS || type == MSG_GET_PEER_LIST ||
+		type == MSG_GET_DATA);
+}
+
 /* Some of what is there; false when the link is over. */
 static bool take_some(struct member *me, struct link *l, struct reading *r)
 {
 	bool logs = log_wants(me->log, LOG_INFO);
 
 	collect(me, l, r);
+	for (size_t i = 0; i < r->n && logs; i++)
+		if (is_request(&r->v[i]))
+			log_arrival(me, l, &r->v[i], &r->news);
 	hand_over(me, l, r, logs ? &r->news : NULL);
 	for (size_t i = 0; i < r->n && logs; i++)
-		log_arrival(me, l, &r->v[i], &r->news);
+		if (!is_request(&r->v[i]))
+			log_arrival(me, l, &r->v[i], &r->news);
 	if (r->n > 0 && r->v[0].messages != NULL && r->v[0].messages->n >= BUSY)
 		heap_fill_ahead();
 	forget(r);
