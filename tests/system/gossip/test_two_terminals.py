@@ -244,3 +244,23 @@ def test_the_wait_is_announced_once_and_during_a_restart_only_on_a_terminal(net,
     screen = terminal(PEER, "-c", str(net.config), "--get", "a", "--wait", "1h")
     screen.wait(WAITING, T)
     crash(screen.process)
+
+
+def test_the_log_has_liveliness_before_its_reply(net):
+    net.start_seeds(1, liveness__interval="200ms")
+    a, b = net.peers(2)
+    exchange = rf"(in  Liveliness|out Liveliness Reply) {re.escape(b.address)}\b"
+    wait_until(lambda: len(re.findall(exchange, a.log_text())) >= 2)
+    assert re.findall(exchange, a.log_text())[:2] == ["in  Liveliness", "out Liveliness Reply"]
+
+
+@pytest.mark.parametrize("program", [PEER, SEED], ids=["peer", "seed"])
+def test_the_example_for_choosing_among_several_daemons_works(net, program):
+    def ask(*words):
+        return net.run(program, "-c", net.config, *words)
+
+    net.start_seeds(2)
+    net.peers(2, wait=True)
+    refused = ask("--to", "status")
+    example = refused.stderr.decode().partition(" as in ")[2].splitlines()[0]
+    assert (refused.returncode, ask(*example.split()).returncode) == (2, 0)
