@@ -40,7 +40,7 @@ block() {
 # follow HEADING N [SED]: runs that block, after an optional edit.
 follow() {
 	local commands
-	commands=$(block "$1" "$2" | sed "${3-}")
+	commands=$(block "$1" "$2" | sed "${3-}") || exit # `prints` and `fails` turn off set -e
 	bash -exc "$commands"
 }
 

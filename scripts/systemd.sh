@@ -61,9 +61,22 @@ umask 022
 . tests/soak/containers/systems.sh
 . tests/soak/containers/workers.sh
 
-# section PAGE HEADING: its text, up to the next heading.
+# found WHAT: copies its input, and ends the script if that is empty. It sends a signal, because
+# the status of a "$(...)" in an argument is ignored, and an empty command would succeed.
+found() {
+	grep . && return
+	echo "${0##*/}: the manual has no $1" >&2
+	kill -USR1 $$
+	return 1
+}
+trap 'die "a block of the manual is missing"' USR1
+
+# section PAGE HEADING: its text, up to the next heading of any level. HEADING is a pattern, and
+# may match several. A command that is wrapped with backslashes becomes one line.
 section() {
-	awk -v heading="$2" '/^#/ { inside = $0 ~ "^#+ " heading "$" } inside' "docs/$1.md"
+	grep -E "^#+ $2\$" "docs/$1.md" | found "section '$2' in $1.md" >/dev/null
+	awk -v heading="$2" '/^#/ { inside = $0 ~ "^#+ " heading "$" } inside' "docs/$1.md" |
+		sed -E ':join; /^ +[#$] .*\\$/ { N; s/ *\\\n +/ /; t join }'
 }
 
 # documented PAGE HEADING N: the Nth block of commands, without their output.
@@ -71,9 +84,8 @@ documented() {
 	section "$1" "$2" | awk -v n="$3" '
 		/^    +[^# ]/ && !continued { next }
 		{ before = command; command = sub(/^ +# /, "") || continued }
-		{ continued = command && /&&$/ }
-		command && (block += !before) == n' | grep . ||
-		echo "echo 'docs/$1.md: no block $3 in $2'; false"
+		{ continued = command && /(&&|\\)$/ }
+		command && (block += !before) == n' | found "block $3 in '$2' of $1.md"
 }
 
 guide() { documented operating 'Three machines' "$1"; }
@@ -202,7 +214,7 @@ try_queries() {
 	on_all "cd /etc/seedpeer
 		printf '#!/bin/sh\\nsleep 600 &\\necho started\\n' >start-server
 		chmod 755 start-server
-		printf '%s\\n' '[queries]' '$(grep -m1 -A1 '^ *\[queries]$' docs/queries.md | sed '1d; s/^ *//')' \\
+		printf '%s\\n' '[queries]' '$(grep -m1 -A1 '^ *\[queries]$' docs/queries.md | sed '1d; s/^ *//' | found query)' \\
 			'memory = grep MemTotal /proc/meminfo' 'slow = sleep 300' \\
 			'server = /etc/seedpeer/start-server' >>config.ini
 		systemctl reload seedpeer-peer@any"
@@ -387,8 +399,7 @@ recipe() {
 	section "${2-rollouts}" "$1" | awk '
 		file && (!/^    / || /^    \$ /) { print "END"; file = 0 }
 		/^    \$ cat [^ ]+$/ { print "cat >" $3 " <<\"END\""; file = 1; next }
-		sub(/^    \$ /, "") || (file && sub(/^    /, ""))' | grep . ||
-		echo "echo 'docs/${2-rollouts}.md: no commands in $1'; false"
+		sub(/^    \$ /, "") || (file && sub(/^    /, ""))' | found "commands in '$1' of ${2-rollouts}.md"
 }
 
 follow() { as_ann "$(recipe "$1")" "${@:2}"; }

@@ -7,7 +7,7 @@
 folder_block() {
 	section files 'From the upload to nginx' | awk -v n="$1" '
 		{ before = inside; inside = sub(/^    ([#$] )?/, "") }
-		inside && (block += !before) == n' | grep .
+		inside && (block += !before) == n' | found "block $1 in the recipe for folders"
 }
 
 folder_machines() {

@@ -6,17 +6,14 @@ shown() {
 	section "$1" "$2" | awk -v n="$3" '
 		{ before = inside; inside = sub(/^    /, "") }
 		inside && !before { is_file = !/^[#$] /; block += is_file }
-		inside && is_file && block == n' | grep .
+		inside && is_file && block == n' | found "file $3 in '$2' of $1.md"
 }
 
 # with_shown PAGE HEADING N COMMAND: prints the command, with that block as its last argument.
 with_shown() {
 	local block
-	if block=$(shown "$1" "$2" "$3"); then
-		echo "$4 ${block@Q}"
-	else
-		echo "echo 'docs/$1.md: no file $3 in $2'; false"
-	fi
+	block=$(shown "$1" "$2" "$3")
+	echo "$4 ${block@Q}"
 }
 
 # saved PAGE HEADING N REDIRECTION: the command that writes that block to a file.

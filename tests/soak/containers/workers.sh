@@ -4,8 +4,8 @@
 
 # install_worker KILL_MODE: it can be interrupted before or after its work.
 install_worker() {
-	sed -n '/^\[Unit]/,/^WantedBy/p' docs/delivery.md | sed "/^KillMode/s/mixed/$1/" \
-		>"$WORK/beta/etc/systemd/system/worker.service"
+	sed -n '/^\[Unit]/,/^WantedBy/p' docs/delivery.md | found "worker's unit" |
+		sed "/^KillMode/s/mixed/$1/" >"$WORK/beta/etc/systemd/system/worker.service"
 	printf '%s\n' '#!/bin/sh -e' 'sleep 0.02' 'cat >>"$STATE_DIRECTORY/handled"' 'sleep 0.02' |
 		install /dev/stdin "$WORK/beta/usr/local/bin/worker"
 	on beta 'systemctl daemon-reload; systemctl start worker'

@@ -61,10 +61,17 @@ class Example:
         return self.shell.out().decode()
 
 
+def unwrapped(page):
+    """Returns the page with each command after a prompt on one line. As in a shell, a backslash
+    at the end of a line continues the command, except within single quotes."""
+    command = r"""(?m)^ *[$#] (?:\\[\s\S]|'[^'\n]*'|"(?:\\[\s\S]|[^"\\\n])*"|[^'"\\\n])*"""
+    return re.sub(command, lambda typed: re.sub(r" *\\\n +", " ", typed[0]), page)
+
+
 def recipes(name):
     """Returns the operator's commands in docs/NAME.md with their output, by heading."""
     page = (Path(__file__).parents[3] / f"docs/{name}.md").read_text(encoding="utf-8")
     return {section.partition("\n")[0]: [
         (command, re.sub("(?m)^    ", "", output)) for command, output in
         re.findall(r"^    [$] (.*)\n((?:    [^$].*\n)*)", section, re.M)]
-        for section in re.split(r"(?m)^#+ ", page) if "\n    $ " in section}
+        for section in re.split(r"(?m)^#+ ", unwrapped(page)) if "\n    $ " in section}
