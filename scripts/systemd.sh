@@ -88,7 +88,17 @@ documented() {
 		command && (block += !before) == n' | found "block $3 in '$2' of $1.md"
 }
 
-guide() { documented operating 'Three machines' "$1"; }
+# guide 1|2|3: the commands that install the package, set up three machines, or check them.
+guide() {
+	case $1 in
+	1) documented operating '1. Install the package' 1 ;;
+	2)
+		documented operating '2. Create the network' 1
+		documented operating '3. Add the other machines' 1
+		;;
+	3) documented operating '4. Check the network' 1 ;;
+	esac
+}
 
 maintain() { documented maintenance "$1" "$2"; }
 

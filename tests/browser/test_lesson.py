@@ -11,7 +11,7 @@ from test_live_network import count, with_page
 
 LESSON = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")
 PEERS = int(re.search(r"demo.sh --peers (\d+)", LESSON)[1]) + 2  # the tour adds two
-CUT, HEAL = re.findall(r"^    sudo (nft .*)$", LESSON, re.M)
+CUT, HEAL = re.findall(r"^    sudo (nft .*(?:\n {8}.*)*)", LESSON, re.M)
 NEAR, ALL, FAR = map(int, re.search(r"reaches (\d+) of (\d+) peers, the other (\d+)",
                                     LESSON).groups())
 TIMERS = {"liveness__timeout": "3s", "seed__verify_connect": "500ms",

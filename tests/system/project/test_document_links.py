@@ -113,7 +113,7 @@ def test_the_systemd_scenarios_name_sections_that_exist():
     scripts = [ROOT / "scripts/systemd.sh", *ROOT.glob("tests/soak/containers/*.sh")]
     named = {(page, heading.strip("'")) for script in scripts
              for page, heading in lookup.findall(script.read_text())}
-    assert ("operating", "Three machines") in named
+    assert ("operating", "2. Create the network") in named
     assert not [(page, heading) for page, heading in named
                 if not re.search(f"(?m)^#+ {heading}$", prose(ROOT / f"docs/{page}.md"))]
 
