@@ -457,7 +457,7 @@ set_up_agents() {
 		for key in spare ci; do ssh-keygen -q -t ed25519 -N "" -C $key -f $key; done
 		cat .ssh/id_ed25519.pub spare.pub >keys.pub'
 	on alpha "for host in ${HOSTS[*]}; do scp ~ann/keys.pub \$host:; done"
-	on_all "$(documented rollouts 'The first deployment' 1)
+	on_all "$(documented rollouts '2. Start the agent' 1)
 		timeout 30 sh -c 'until pgrep -u seedpeer-deploy; do sleep 0.2; done'"
 	await_agents
 }
@@ -467,7 +467,7 @@ serves() { echo "curl -fsS http://localhost:8000/ | grep -x 'version $1'"; }
 
 # deploy_a_site: gamma is off afterwards.
 deploy_a_site() {
-	follow 'The first deployment'
+	follow '3. Push a target'
 	on_all "$(serves 1); pgrep -nx nginx >worker"
 	as_ann 'sed -i s/listen/lisen/ site/site.conf'
 	fails_with 'check: .*unknown directive "lisen".*; restored' push site.target site
@@ -626,7 +626,7 @@ started_cleanly() {
 }
 
 lose_power_with_bad_files() {
-	follow 'The first deployment'
+	follow '3. Push a target'
 	as_ann 'sed -i s/listen/lisen/ site/site.conf'
 	fails_with 'check: .*; restored' interrupt cut_power check site.target site
 	started_cleanly nginx

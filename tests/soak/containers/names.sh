@@ -15,7 +15,7 @@ name_machine() {
 # start_agent HOST NAME: ann's key comes from alpha.
 start_agent() {
 	cp "$WORK/alpha/home/ann/.ssh/id_ed25519.pub" "$WORK/$1/root/keys.pub"
-	on "$1" "$(documented rollouts 'The first deployment' 1)"
+	on "$1" "$(documented rollouts '2. Start the agent' 1)"
 	eventually as_ann "seedpeer-peer get seedpeer.deploy.agent.$2"
 }
 

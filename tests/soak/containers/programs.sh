@@ -3,7 +3,7 @@
 # router, and alpha is the seed. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
-services() { documented library 'Running them as services' "$1"; }
+services() { documented examples/shop 'Running them as services' "$1"; }
 
 # set_up_machines: up to where the page begins.
 set_up_machines() {
@@ -28,12 +28,12 @@ set_up_machines() {
 follow_the_page() {
 	local owner
 	owner=$(on office "$(documented owners 'Making an owner' 1)")
-	on office "$(merged library 'Running them as services' 1)"
+	on office "$(merged examples/shop 'Running them as services' 1)"
 	on office "$(services 1)"
-	on shop17 "$(merged library 'Running them as services' 2)"
+	on shop17 "$(merged examples/shop 'Running them as services' 2)"
 	on shop17 "$(services 2 | sed "s/^OFFICE=.*/OFFICE=$owner/")"
 	on shop17 "$(services 3)" | tee "$WORK/said"
-	diff <(section library 'Running them as services' | sed -n '/^Sell /,$s/^    \([^# ]\)/\1/p') \
+	diff <(section examples/shop 'Running them as services' | sed -n '/^Sell /,$s/^    \([^# ]\)/\1/p') \
 		<(grep -E '^(sold|sale) ' "$WORK/said")
 }
 

@@ -41,12 +41,12 @@ create_identities() {
 }
 
 site_recipe() {
-	write_files 'The first deployment'
+	write_files '3. Push a target'
 	as_ann 'cp -r site taken; sed -i "s/listen/listen 22; &/" taken/site.conf'
 	rejected reload: site.target taken
 	answers closed localhost:8000
 	answers welcome localhost
-	follow 'The first deployment'
+	follow '3. Push a target'
 	answers 'version 1' localhost:8000
 	as_ann 'sed -i "s/version 1/version 2/" site/site.conf'
 	push site.target site

@@ -25,7 +25,7 @@ add_restricted_shop() {
 # join_shop HOST
 join_shop() {
 	timed "$1 joins" on "$1" 'seedpeer-peer join join; seedpeer-peer list'
-	on "$1" "$(documented rollouts 'The first deployment' 1)"
+	on "$1" "$(documented rollouts '2. Start the agent' 1)"
 }
 
 use_port_443() {

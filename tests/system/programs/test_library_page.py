@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from examples import unwrapped
 from net import BIN, SLOW, free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -33,6 +34,40 @@ def with_the_daemon(net, commands):
     return done.stdout.decode()
 
 
+def start_loop(net, containing):
+    """Returns commands that start this program, and define `lines N` to wait for its output."""
+    (net.directory / "loop.py").write_text(block("python", containing))
+    return f""": >out; {sys.executable} -u loop.py >out &
+        lines() {{ until [ $(wc -l <out) -ge $1 ]; do kill -0 $!; sleep 0.05; done; }}"""
+
+
+def test_the_loop_receives_stored_and_new_messages_of_its_topic(net):
+    (net.directory / "send.py").write_text(block("python", "cache.users"))
+    assert with_the_daemon(net, f"""{BIN}/peer send --topic news other
+        {sys.executable} send.py
+        {start_loop(net, "cache.>")}
+        lines 1; {sys.executable} send.py
+        lines 2; cat out""") == "drop 17 from cache.users\n" * 2
+
+
+def test_the_follower_prints_the_current_value_and_its_deletion(net):
+    assert with_the_daemon(net, f"""{BIN}/peer put app.version 42
+        {start_loop(net, "peer.follow")}
+        lines 1; {BIN}/peer delete app.version
+        lines 2; cat out""") == "app.version is 42\napp.version is deleted\n"
+
+
+def test_the_resuming_loop_skips_what_it_has_committed(net):
+    """The program has committed the first message once it prints the second."""
+    printed = with_the_daemon(net, f"""printf 'one\\ntwo\\n' | {BIN}/peer send
+        {start_loop(net, "since_last")}
+        lines 2; kill $!; wait $! || :
+        {BIN}/peer send three
+        {start_loop(net, "since_last")}
+        lines 1; cat out""")
+    assert re.match(r"Message\(data=b'(two|three)'", printed)
+
+
 def test_the_asyncio_program(net):
     (net.directory / "main.py").write_text(block("python", "asyncio.run"))
     assert with_the_daemon(net, f"{sys.executable} main.py") == "1 of 1 member confirmed\nb'250'\n"
@@ -53,7 +88,8 @@ def test_the_c_program(net):
 @pytest.mark.parametrize("name", ["office", "till"])
 def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
     unit = (SOURCE.parent / f"{name}.service").read_text()
-    blocks = [text for text in PAGE.split("\n\n") if text.startswith("    ")]
+    page = unwrapped((SOURCE.parent / "shop.md").read_text(encoding="utf-8"))
+    blocks = [text for text in page.split("\n\n") if text.startswith("    ")]
     settings, commands = next(pair for pair in zip(blocks, blocks[1:])
                               if f"enable --now {name}" in pair[1])
     assert re.findall("^    (.*)", settings, re.M) == re.findall("^#   (.*)", unit, re.M)

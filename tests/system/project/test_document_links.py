@@ -109,7 +109,7 @@ def test_indented_and_fenced_lines_are_code(tmp_path):
 
 def test_the_systemd_scenarios_name_sections_that_exist():
     """They run only in a soak, so a moved section would otherwise be noticed late."""
-    lookup = re.compile(r"\b(?:section|documented|shown|saved|merged) ([a-z]+) ('.*?'|[A-Z]\w+)")
+    lookup = re.compile(r"\b(?:section|documented|shown|saved|merged) ([a-z/]+) ('.*?'|[A-Z]\w+)")
     scripts = [ROOT / "scripts/systemd.sh", *ROOT.glob("tests/soak/containers/*.sh")]
     named = {(page, heading.strip("'")) for script in scripts
              for page, heading in lookup.findall(script.read_text())}
