@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Rewrites the tables of metrics in docs/monitoring.md from the GAUGE and COUNTER rows in src/.
+"""Rewrites the tables of metrics in docs/metrics.md from the GAUGE and COUNTER rows in src/.
 
 usage: scripts/metrics.py [--check]
 
@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs/monitoring.md"
-START = "### Metrics of a peer\n"
+PAGE = ROOT / "docs/metrics.md"
+START = "## Metrics of a peer\n"
 ROW = re.compile(r'\b(GAUGE|COUNTER)\("(\w*)",\s*"(\w+)",\s*"(.*?)",')
 
 
@@ -40,12 +40,12 @@ def main() -> None:
     old = PAGE.read_text(encoding="utf-8")
     new = (old.partition(START)[0]
            + START + table(source("engine/**/*.c", "peer/**/*.c", "io/**/*.c"), surveyed)
-           + "\n### Metrics of a seed\n" + table(source("seed/**/*.c", "io/**/*.c"), [])
-           + "\n### Metrics of the survey\n" + table(source("map/*.c"), []))
+           + "\n## Metrics of a seed\n" + table(source("seed/**/*.c", "io/**/*.c"), [])
+           + "\n## Metrics of the survey\n" + table(source("map/*.c"), []))
     if not sys.argv[1:]:
         PAGE.write_text(new, encoding="utf-8")
     elif new != old:
-        sys.exit("docs/monitoring.md is out of date; run scripts/metrics.py")
+        sys.exit("docs/metrics.md is out of date; run scripts/metrics.py")
 
 
 if __name__ == "__main__":

@@ -178,11 +178,11 @@ reboot_and_check() {
 rotate_key() {
 	local step
 	on alpha "install -m 600 /etc/seedpeer/key old.key
-		$(documented security 'Key rotation' 1)
+		$(documented keys 'Key rotation' 1)
 		scp new.key beta:; scp new.key gamma:"
 	on alpha 'seedpeer-peer --list --set security.key_file=old.key'
 	for step in 2 3 4; do
-		on_all "$(documented security 'Key rotation' $step)"
+		on_all "$(documented keys 'Key rotation' $step)"
 		await_traffic
 	done
 	on alpha '! seedpeer-peer --list --set security.key_file=old.key'
@@ -278,7 +278,7 @@ serve_metrics() {
 	done
 	on alpha "$(documented monitoring 'See the network' 1)
 		curl -fsS http://127.0.0.1:9464/ >page"
-	eventually on alpha "$(documented monitoring 'See the network' 2)"
+	eventually on alpha "$(documented monitoring 'In a terminal' 1)"
 	echo "== all $(wc -w <<<"$names") metrics of the alerts exist"
 }
 
@@ -377,14 +377,14 @@ purge() {
 
 # alpha is restored while no other machine runs, so its value is from the backup.
 back_up_and_restore() {
-	on alpha "$(maintain 'Backup and restore' 1)
+	on alpha "$(maintain 'Making a backup' 1)
 		systemctl is-active seedpeer-deploy; seedpeer-peer --values --json >values.jsonl"
 	on beta 'seedpeer-peer --put kept after --confirm --all'
 	shut_down beta delta
 	purge alpha
 	on alpha 'rm /etc/sudoers.d/operators'
 	install_package alpha "$package"
-	on alpha "$(maintain 'Backup and restore' 2)
+	on alpha "$(maintain 'Restoring a backup' 1)
 		systemctl is-enabled seedpeer-{seed@node1,peer@any,deploy}
 		seedpeer-peer --get kept | grep -x before"
 	boot beta delta
@@ -393,7 +393,7 @@ back_up_and_restore() {
 	await_agents
 	follow Sudoers
 	all_applied
-	on alpha "$(maintain 'Backup and restore' 3)"
+	on alpha "$(maintain 'Restoring a backup' 2)"
 	eventually on alpha "$(took 42)"
 	on alpha 'seedpeer-peer --put --json <values.jsonl'
 	eventually on_all 'seedpeer-peer --get kept | grep -x before'

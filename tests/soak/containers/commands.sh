@@ -86,7 +86,7 @@ reboot_during_commands() {
 change_keys_during_a_command() {
 	on alpha 'echo "ann ALL = NOPASSWD: /usr/bin/seedpeer-deploy" >/etc/sudoers.d/ann'
 	start_command patient 'until [ -e /run/go ]; do sleep 0.2; done' alpha shop18
-	timed 'exclude during a command' as_ann "$(remote 'A retired machine')"
+	timed 'exclude during a command' as_ann "$(remote 'A retired machine' keys)"
 	timed 'rekey during a command' as_ann 'sudo seedpeer-deploy rekey --since now --sign .ssh/id_ed25519'
 	cmp "$WORK"/{alpha,shop18}/etc/seedpeer/key
 	on alpha '! cmp -s /etc/seedpeer/key first.key'

@@ -147,7 +147,7 @@ change_prices() {
 }
 
 back_up_the_office() {
-	on office "$(maintain 'Backup and restore' 1)"
+	on office "$(maintain 'Making a backup' 1)"
 	on office 'tar -xOf seedpeer.tar.gz var/lib/seedpeer/peer-any/owner.key | cmp owner.key'
 	back_to_normal 'the backup'
 }

@@ -1,11 +1,11 @@
 # shellcheck shell=bash
-# Follows docs/remote.md with four servers and three shops behind routers. Once a shop is
-# installed, the test only looks at it, pulls its cable, and switches it off and on.
+# Follows docs/remote.md and keys.md with four servers and three shops behind routers. Once a shop
+# is installed, the test only looks at it, pulls its cable, and switches it off and on.
 # Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
-# remote HEADING: the page's commands, with the time of the loss and our host names.
-remote() { recipe "$1" remote | sed "s/2026-12-20T18:00Z/${loss-}/; s/edge/shop/g"; }
+# remote HEADING [PAGE]: the page's commands, with the time of the loss and our host names.
+remote() { recipe "$1" "${2-remote}" | sed "s/2026-12-20T18:00Z/${loss-}/; s/edge/shop/g"; }
 
 # timed WHAT COMMAND...
 timed() {
@@ -31,13 +31,14 @@ install_till() {
 		systemctl --quiet enable --now till'
 }
 
-# use_credential HOST [KEYS]: installs the drop-in of docs/security.md. By default it lacks the
+# use_credential HOST [KEYS]: installs the drop-in of docs/keys.md. By default it lacks the
 # last key, as in 0.7.0, so the agent has to restart the daemons.
 use_credential() {
 	local folder
 	for folder in "$WORK/$1"/etc/systemd/system/seedpeer-{seed,peer}@.service.d; do
 		mkdir "$folder"
-		shown security Keys 1 | awk -v n="${2-2}" '/^[A-Z]/ { keys++ } keys <= n' >"$folder/key.conf"
+		shown keys 'Keeping the key file owned by root' 1 |
+			awk -v n="${2-2}" '/^[A-Z]/ { keys++ } keys <= n' >"$folder/key.conf"
 	done
 }
 
@@ -152,10 +153,10 @@ excludes() {
 # On alpha, the agent's restart of the daemons also starts seedpeer-refresh.
 exclude_twice() {
 	on alpha 'systemctl stop seedpeer-refresh'
-	excludes gamma "$(remote 'Signing on a laptop' | sed s/shop17/gamma/)" beta
+	excludes gamma "$(remote 'Signing on a laptop' keys | sed s/shop17/gamma/)" beta
 	on alpha 'systemctl is-active seedpeer-refresh'
 	on shop19 'journalctl -u seedpeer-deploy | grep "restarting seedpeer-peer"'
-	excludes shop17 "$(remote 'A lost machine')"
+	excludes shop17 "$(remote 'A lost machine' keys)"
 }
 
 # push_at_once: the lost machines are still running, and gamma comes before the shops by name.
@@ -233,19 +234,19 @@ undo_an_exclusion() {
 	local key
 	key=$(as_ann 'sudo seedpeer-deploy machines --json 2>/dev/null' | jq -r 'select(.name == "shop17").key')
 	shut_down shop17
-	fails_with '^shop17 *absent' as_ann "$(remote 'Undoing an exclusion' | sed "s,=KEY,=$key,")"
+	fails_with '^shop17 *absent' as_ann "$(remote 'Undoing an exclusion' keys | sed "s,=KEY,=$key,")"
 	boot shop17
 	eventually has_seen alpha shop17 $EPOCHSECONDS
 	# The seeds that it has missed reload its daemon, and a later push waits for that.
 	push password.target password --machine shop17
 	eventually as_ann 'sudo seedpeer-deploy machines'
-	timed 'rekey' as_ann "$(remote 'A leaked join file') --force"
+	timed 'rekey' as_ann "$(remote 'A leaked join file' keys) --force"
 	shuts_out gamma "${excluded[gamma]}" alpha shop{17,18,19}
 }
 
 retire_a_shop() {
 	shut_down shop17
-	timed 'retiring shop17' as_ann "$(remote 'A retired machine')"
+	timed 'retiring shop17' as_ann "$(remote 'A retired machine' keys)"
 	on alpha 'seedpeer-peer query ping --all; seedpeer-deploy machines | grep "^shop17 *excluded"'
 }
 

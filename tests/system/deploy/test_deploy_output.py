@@ -83,7 +83,7 @@ def test_no_name_forges_a_line_of_a_diff(net):
 def test_the_documented_metrics_name_the_problem(net):
     def results(command, metric):
         done = solo.first.deploy(command, "--metrics")
-        assert done.returncode == 0 and f"`{metric}`" in (ROOT / "docs/monitoring.md").read_text()
+        assert done.returncode == 0 and f"`{metric}`" in (ROOT / "docs/metrics.md").read_text()
         return re.findall(rf'^{metric}{{.*result="(.*?)".*}} 1$', done.stdout.decode(), re.M)
 
     def firing():

@@ -1,4 +1,5 @@
-"""The recipes of docs/remote.md work as printed. scripts/systemd.sh runs them with systemd."""
+"""The recipes of docs/remote.md and docs/keys.md work as printed.
+scripts/systemd.sh runs them with systemd."""
 
 import os
 import re
@@ -12,8 +13,9 @@ from net import PEER, free_port
 
 pytestmark = [once, pytest.mark.slow]
 
+RECIPES = recipes("remote") | recipes("keys") | recipes("maintenance")
 LOST = ["A lost machine", "Undoing an exclusion", "Signing on a laptop", "A leaked join file",
-        "A retired machine"]
+        "A retired machine", "Changing the network key", "Removing a machine"]
 DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command",
             "Tagging machines with their system"]
 
@@ -48,7 +50,7 @@ class Operator:
             words = {**self.places, **dict(changes)}
             return re.sub("|".join(map(re.escape, words)), lambda m: str(words[m[0]]), text)
 
-        for command, shown in recipes("remote")[heading]:
+        for command, shown in RECIPES[heading]:
             if re.fullmatch(r"cat \S+", command):
                 (self.site.work / command.split()[1]).write_text(here(shown))
             else:
@@ -57,16 +59,19 @@ class Operator:
 
 
 def test_every_recipe_has_a_test():
-    assert sorted(recipes("remote")) == sorted(LOST + DEPLOYED)
+    assert sorted(RECIPES) == sorted(LOST + DEPLOYED)
 
 
 def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
-    exclude, undo, laptop, rekey, retire = LOST
+    exclude, undo, laptop, rekey, retire, change, remove = LOST
     ann = Operator(net, monkeypatch, "alpha", "edge17", "edge18")
     alpha, edge17, edge18 = ann.site.hosts
     thief = ann.site.add("thief")
-    loss = {"2026-12-20T18:00Z": next_second()}
-    for heading in exclude, laptop, retire:
+    loss = {"2026-12-20T18:00Z": next_second(), "gamma": "edge17"}
+    first = alpha.key()
+    assert ann.follow(change).count(" applied ") == 3
+    assert alpha.key() == edge17.key() == edge18.key() != first
+    for heading in exclude, laptop, retire, remove:
         assert re.search("^edge17 +excluded", ann.follow(heading, loss), re.M)
         assert alpha.key() == edge18.key() != edge17.key()
         ann.follow(undo, {**loss, "=KEY": f"={ann.site.machines()['edge17']['key']}"}, None)

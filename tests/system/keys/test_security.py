@@ -315,7 +315,7 @@ def hup(processes, pattern):
 
 
 def rotate(net, processes, old, new):
-    """As docs/security.md says: add the new one, dial with it, forget the old one."""
+    """As docs/keys.md says: add the new one, dial with it, forget the old one."""
     for keys in ((old, new), (new, old), (new,)):
         net.set_key(*keys)
         hup(processes, rf"keys +loaded, primary first: {noise.key_id(keys[0]).hex()}")

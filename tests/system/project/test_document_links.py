@@ -11,7 +11,7 @@ TERM_LINK = re.compile(r"\[[*`]*([\w-]{4,})[*`]*\]\(([^:#)]*)#([^)\s]+)\)")
 RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0.0.0
 UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))"
                         r"|(?:`|^    |[$#] )peer [a-z]")
-REFERENCE = {"protocol", "rules", "formats", "results", "development"}
+REFERENCE = {"protocol", "rules", "formats", "results", "development", "metrics"}
 USER_PAGES = [page for page in sorted((ROOT / "docs").glob("*.md")) if page.stem not in REFERENCE]
 
 
