@@ -30,7 +30,8 @@ set_up_web_servers() {
 	folder_block 2 >>"$WORK/beta/etc/seedpeer/config.ini"
 	on alpha "$(rollout 1)
 		sed -i 's/^value_keys = .*/& file~media/' /etc/seedpeer/config.ini"
-	folder_block 6 | sed -i '1r /dev/stdin' "$WORK/alpha/etc/seedpeer/on-value"
+	shown files 'Adding a folder to an existing hook' 1 |
+		sed -i '1r /dev/stdin' "$WORK/alpha/etc/seedpeer/on-value"
 	for host in alpha beta; do
 		folder_block 3 >"$WORK/$host/etc/nginx/conf.d/media.conf"
 		on $host "$(folder_block 1); $(folder_block 4); pgrep -u www-data nginx"

@@ -18,13 +18,14 @@ name_the_collector() {
 
 set_up_the_collector() {
 	name_the_collector
-	on alpha "$(merged posts Sending 1); systemctl reload seedpeer-peer@any"
+	on alpha "$(merged posts Sending 1); $(documented posts Sending 1)"
 }
 
 # The page's line of output differs only in the id, the sender and the time.
 follow_the_page_of_posts() {
 	local mask='s/^ *//; s/[0-9a-f]{32}/ID/; s/shop[0-9]+/SHOP/; s/[0-9]{13}/TIME/'
-	as_ann "$(recipe Sending posts | grep -w post)" shop17
+	as_ann "$(recipe 'From a script or program' posts)
+		$(recipe Sending posts | grep -w post)" shop17
 	[ ! -s "$WORK/said" ]
 	as_ann "$(recipe Sending posts | grep -vw post)"
 	section posts Sending | grep '"id"' | sed -E "$mask" | diff - <(sed -E "$mask" "$WORK/said")
