@@ -12,7 +12,7 @@ RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0
 UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))"
                         r"|(?:`|^    |[$#] )peer [a-z]")
 REFERENCE = {"protocol", "rules", "formats", "results", "development", "metrics"}
-USER_PAGES = [page for page in sorted((ROOT / "docs").glob("*.md")) if page.stem not in REFERENCE]
+USER_PAGES = [page for page in sorted((ROOT / "docs").rglob("*.md")) if page.stem not in REFERENCE]
 
 
 def prose(page):
@@ -75,7 +75,7 @@ def test_missing_files_and_anchors_are_detected(tmp_path):
 
 
 def test_a_linked_term_is_still_in_its_section():
-    pages = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+    pages = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
     moved = [f"{page.name}: {link}" for page in pages for link in moved_terms(page)]
     assert not moved, "\n".join(moved)
 
