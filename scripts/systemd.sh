@@ -298,9 +298,11 @@ bare_peer() {
 }
 
 stop_the_peer() {
-	on alpha 'seedpeer-peer --doctor; systemctl stop seedpeer-peer@any
-		if seedpeer-peer --doctor >said; then exit 1; fi
-		grep "^wrong.*peer@any" said; systemctl start seedpeer-peer@any'
+	local finding
+	finding=$(section symptoms Symptoms | grep -o 'wrong  .*peer@any.*')
+	on alpha "seedpeer-peer --doctor; systemctl stop seedpeer-peer@any
+		if $(documented symptoms Symptoms 1) >said; then exit 1; fi
+		grep -Fx ${finding@Q} said; systemctl start seedpeer-peer@any"
 	eventually on_all 'seedpeer-peer --doctor; seedpeer-peer --query ping --all'
 }
 

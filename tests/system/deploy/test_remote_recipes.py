@@ -69,7 +69,10 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
     thief = ann.site.add("thief")
     loss = {"2026-12-20T18:00Z": next_second(), "gamma": "edge17"}
     first = alpha.key()
-    assert ann.follow(change).count(" applied ") == 3
+    [(_, shown)] = RECIPES[change]
+    printed = ann.follow(change, {"sudo": "2>&1 sudo"})
+    key_and_time = re.compile(r"AAAAC3Nz\S+  \S+Z")
+    assert key_and_time.sub("", shown) in key_and_time.sub("", printed)
     assert alpha.key() == edge17.key() == edge18.key() != first
     for heading in exclude, laptop, retire, remove:
         assert re.search("^edge17 +excluded", ann.follow(heading, loss), re.M)
