@@ -11,6 +11,8 @@ TERM_LINK = re.compile(r"\[[*`]*([\w-]{4,})[*`]*\]\(([^:#)]*)#([^)\s]+)\)")
 RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0.0.0
 UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))"
                         r"|(?:`|^    |[$#] )peer [a-z]")
+# An error message, JSON, a log line, a row of a table, or a setting.
+OUTPUT_OR_SETTING = re.compile(r'    (peer: |\{"|\d{4}-\d\d-|\w+  |[\w/]+ = )')
 REFERENCE = {"protocol", "rules", "formats", "results", "development", "metrics"}
 USER_PAGES = [page for page in sorted((ROOT / "docs").rglob("*.md")) if page.stem not in REFERENCE]
 
@@ -95,9 +97,15 @@ def test_no_recipe_edits_the_configuration_with_a_command():
     assert not [line for page in USER_PAGES for line in code_lines(page) if edit.search(line)]
 
 
+def is_too_long(line):
+    """A web page shows 95 characters of code. Output and INI settings cannot be wrapped."""
+    return len(line.removeprefix("    ")) > (146 if OUTPUT_OR_SETTING.match(line) else 95)
+
+
 def test_the_lines_of_recipes_are_short_enough_to_read():
+    assert is_too_long("    $ " + "x" * 94) and not is_too_long("    peer: " + "x" * 94)
     long = [f"{page.name}: {line}" for page in [ROOT / "README.md", *USER_PAGES]
-            for line in code_lines(page) if len(line) > 150]
+            for line in code_lines(page) if is_too_long(line)]
     assert not long, "\n".join(long)
 
 
