@@ -9,6 +9,7 @@
 
 void notices_open(struct notices *q)
 {
+	*q = (struct notices){ 0 };
 	q->open = pipe2(q->fds, O_CLOEXEC | O_NONBLOCK) == 0;
 }
 
@@ -21,18 +22,41 @@ static void queue_line(const struct notices *q, struct buf *line)
 	buf_free(line);
 }
 
+/* Returns whether the prompt's last word on this peer is that it seems dead,
+ * and removes the peer from that list. */
+static bool forget_death(struct notices *q, const struct addr *peer)
+{
+	for (size_t i = 0; i < NOTICES_DEAD_MAX; i++) {
+		if (addr_equal(&q->dead[i], peer)) {
+			q->dead[i] = (struct addr){ 0 };
+			return true;
+		}
+	}
+	return false;
+}
+
 /* A failed dial is not shown, although the seeds are told of it. It proves
  * little: the peer may only be unreachable from here, or its death may be known
  * already. */
-void notices_post(const struct notices *q, const struct news *n)
+void notices_post(struct notices *q, const struct news *n)
 {
 	struct buf line = { 0 };
 
-	if (!q->open || !n->dead)
+	if (!q->open)
 		return;
+	if (n->dead) {
+		q->dead[q->next_dead] = n->who.addr;
+		q->next_dead = (q->next_dead + 1) % NOTICES_DEAD_MAX;
+	} else if (n->what != HOOK_JOIN || !forget_death(q, &n->who.addr)) {
+		return;
+	}
 	report_time(&line, clock_wall_ms());
-	buf_fmt(&line, "  peer %s seems dead (%s); reporting it to the seeds\n",
-		addr_text(&n->who.addr).s, n->how);
+	buf_fmt(&line, "  peer %s ", addr_text(&n->who.addr).s);
+	if (n->dead)
+		buf_fmt(&line, "seems dead (%s); reporting it to the seeds\n",
+			n->how);
+	else
+		buf_str(&line, "is a neighbor again\n");
 	queue_line(q, &line);
 }
 

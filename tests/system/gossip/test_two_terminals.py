@@ -131,7 +131,7 @@ def test_a_failed_dial_is_reported_to_the_seeds_but_not_announced(net, terminal)
     assert "dead" not in shown_so_far(screen)
 
 
-def test_a_frozen_neighbor_is_announced(net, terminal):
+def test_a_frozen_neighbor_and_its_return_are_announced(net, terminal):
     net.start_seeds(1, liveness__timeout="3s")
     frozen = net.peer(wait=True)
     screen = at_prompt(net, terminal)
@@ -139,6 +139,8 @@ def test_a_frozen_neighbor_is_announced(net, terminal):
     frozen.send_signal(signal.SIGSTOP)
     try:
         screen.wait(rf"peer {frozen.address} seems dead \(silent\)", T)
+        frozen.send_signal(signal.SIGCONT)
+        screen.wait(rf"peer {frozen.address} is a neighbor again", 3 * T)
     finally:
         crash(frozen)
 

@@ -37,3 +37,37 @@ TEST(each_cause_comes_with_its_setting)
 	}
 	notices_close(&q);
 }
+
+/* Reports a neighbor's join or death, and returns whether the prompt says that
+ * it is back. */
+static bool says_back(struct notices *q, enum hook what, unsigned port)
+{
+	struct news n = { what, .how = "silent", .dead = what == HOOK_LEAVE };
+	struct buf out = { 0 };
+	bool back;
+
+	assert_true(addr_parse("192.0.2.1:1", 11, &n.who.addr));
+	n.who.addr.port = (uint16_t)port;
+	notices_post(q, &n);
+	notices_take(q, &out);
+	back = strstr(buf_text(&out), "is a neighbor again") != NULL;
+	buf_free(&out);
+	return back;
+}
+
+TEST(only_a_link_to_one_of_the_latest_dead_is_announced_and_only_once)
+{
+	struct notices q;
+
+	notices_open(&q);
+	for (unsigned port = 1; port <= NOTICES_DEAD_MAX + 1; port++) {
+		assert_false(says_back(&q, HOOK_JOIN, port));
+		assert_false(says_back(&q, HOOK_LEAVE, port));
+		assert_false(says_back(&q, HOOK_DEATH, port));
+	}
+	for (unsigned port = 1; port <= NOTICES_DEAD_MAX + 1; port++) {
+		assert_int_equal(says_back(&q, HOOK_JOIN, port), port > 1);
+		assert_false(says_back(&q, HOOK_JOIN, port));
+	}
+	notices_close(&q);
+}
