@@ -42,6 +42,15 @@ def test_each_step_is_logged_unless_the_configuration_forbids_it(net):
     assert logged(solo, "check") == TRACE
 
 
+def test_a_hook_setting_of_a_newer_release_stops_neither_the_steps_nor_their_log(net):
+    solo = Solo(net)
+    solo.applies(solo.target("app"), "v1")
+    with open(solo.first.directory / "config.ini", "a") as config:
+        config.write("\n[hooks]\nnovelty = yes\n")
+    solo.fails(solo.target("app", check=f"{printing(solo)}; false"), "v2")
+    assert logged(solo, "check") == TRACE
+
+
 def test_the_last_16_kib_are_logged_as_text(net):
     solo = Solo(net)
     end = b"\n\n<0>deploy: app: applied\r\x1b[2J\0\xff\n" + b"\x01" * 16000 + b"\nno feed"

@@ -150,6 +150,20 @@ def test_damaged_files_are_replaced(net):
     assert lost.key() == site.first_key
 
 
+def test_machine_keys_that_could_not_be_saved_are_learned_again_after_a_reload(net):
+    site = Site(net, "alpha", "shop", start=False)
+    shop = site.hosts[1]
+    obstacle = shop.directory / "known-machines.new"
+    obstacle.mkdir()
+    site.boot()
+    shop.wait_said("known-machines: ")
+    public = shop.public_key()
+    (shop.directory / "machine-key").unlink()  # the agent reloads its files, and makes a new key
+    wait_until(lambda: shop.public_key() != public, 30)
+    obstacle.rmdir()
+    wait_until(lambda: " alpha " in (shop.file("known-machines") or ""), 30)
+
+
 @pytest.mark.parametrize("trouble", ["frozen", "stubborn"])
 def test_a_local_daemon_with_the_old_key_prevents_status_0(net, trouble):
     site = Site(net, "alpha", "shop")

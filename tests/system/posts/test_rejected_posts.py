@@ -126,10 +126,11 @@ def test_a_rejected_post_is_kept_once_and_unchanged(net):
 
 
 def test_the_mark_waits_until_the_post_is_synced(net):
-    host = collector(net, faulty_disk=True).up()
+    host = collector(net, "printf '%500s' 'a long complaint' >&2; exit 65", faulty_disk=True).up()
     assert deliver(host, 1, 0, b"oops") == (1, 1)
     with host.disk("errno", errno.ENOSPC):
         assert "cannot set a rejected post aside" in deliver(host, 1, 1, b"oops")
+        host.process.wait_log(r"readings from shop: \w+: cannot set a rejected post aside")
     with host.power_loss_after():
         assert deliver(host, 1, 1, b"oops") == (1, 2)
     assert rejected(host.up()) == 2

@@ -654,6 +654,17 @@ EXCHANGE_TEST(neither_awaits_nor_counts_a_neighbor_that_does_not_sign)
 	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
+EXCHANGE_TEST(is_informed_when_the_last_awaited_neighbor_leaves)
+{
+	meet(0, false);
+	meet(1, false);
+	answer(0, 1);
+	assert_int_not_equal(outlook().exchange, EXCHANGE_DONE);
+	link_down(f, 1, DOWN_RESET);
+	wait_ms(RETRY_MS);
+	assert_int_equal(outlook().exchange, EXCHANGE_DONE);
+}
+
 static enum exchange_state state_in(struct value_setting setting)
 {
 	return exchange_outlook(

@@ -82,6 +82,14 @@ DOUBTS_TEST(without_memory_all_owned_keys_are_in_doubt)
 	}
 }
 
+DOUBTS_TEST(the_line_for_all_keys_is_added_after_a_failed_allocation)
+{
+	scarce_after(0, false);
+	doubts_add(&d, text_of(OWNED "a"));
+	assert_int_equal(scarce_end(), 1);
+	assert_string_equal(buf_said(&d.lines), ">\n");
+}
+
 DOUBTS_TEST(a_damaged_line_stands_for_all_keys_and_an_unfinished_one_for_none)
 {
 	static const struct {
