@@ -101,7 +101,7 @@ def test_a_stop_leaves_a_later_second_that_is_not_in_the_future(net, name):
 
 def test_a_stop_does_not_wait_for_the_time_of_a_clock_that_was_set_back(net):
     host = single(net)
-    host.send(bulk(2))
+    host.send(bulk(1))  # part of a larger batch may be written again after the send
     os.utime(host.blocks, (0, time.time() + 3600))
     host.down()
     assert host.blocks.stat().st_mtime > time.time()
