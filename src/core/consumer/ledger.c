@@ -44,9 +44,9 @@ struct track {
 	bool from_start;
 	bool unsigned_had; /* the last message had no signature */
 	bool has_holes;    /* the track is in the list ledger.with_holes */
-	uint64_t hole;     /* the first missing seq at the last
-			      ledger_list_missing_ranges */
-	int64_t hole_ms;   /* when `hole` last changed */
+	/* The first missing seq at the last ledger_list_missing_ranges. */
+	uint64_t hole;
+	int64_t hole_ms;           /* when `hole` last changed */
 	struct track *prev, *next; /* links of the list ledger.by_use */
 	struct track *hole_prev, *hole_next; /* links of ledger.with_holes */
 	UT_hash_handle hh;

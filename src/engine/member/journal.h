@@ -7,7 +7,8 @@
 #include "core/persist.h"
 #include "engine/member/member.h"
 
-/* Other threads wait at most this long for a write to the journal. */
+/* A write that takes this long counts as stalled. journal_commit and
+ * journal_retract wait no longer. */
 #define JOURNAL_STALL_MS 1000
 
 struct journal_state {
@@ -48,8 +49,8 @@ bool journal_translate_position(struct journal *j, uint64_t run,
 /* Returns the journal's id if a commit is likely to succeed, otherwise 0. */
 uint64_t journal_id(struct journal *j);
 /* Commits this member's messages before they are published. The caller holds
- * publish_mu. Returns false if the disk fails or stalls; the messages are then
- * written later. */
+ * publish_mu. Returns false if the disk fails or stalls; if the caller
+ * publishes them anyway, they are written later. */
 bool journal_commit(struct journal *j, const struct saved_batch *b);
 /* Withdraws the committed messages from `seq` on, which could not be published.
  * Waits up to JOURNAL_STALL_MS for their removal from the file, because their

@@ -10,8 +10,8 @@
 
 struct wait {
 	struct wait_state state;
-	struct result_table
-		result_table; /* The latest result of each member. */
+	/* The latest result of each member. */
+	struct result_table result_table;
 	/* Runs one round, and stores its results in the empty table *out. On
 	 * failure, out->notes has the reason. */
 	enum err (*round)(void *ctx, struct request *q,

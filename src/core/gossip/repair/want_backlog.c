@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BACKLOG_MAX 65536 /* the most queued ranges for one link: 4 MiB */
+/* The most queued ranges for one link. Its array may have twice as many
+ * entries, which take 7 MiB. */
+#define BACKLOG_MAX 65536
 #define FIRST_CAPACITY 16
 #define RETRY_MS 100 /* the pause between two retries of a link's queue */
 /* A new range may be merged into one of this many last entries, because the

@@ -176,8 +176,9 @@ static bool check_disk_space(const struct build_needs *n,
 }
 
 /* Returns whether the new version leaves a tenth of the free space, and sets
- * *content to its size. Looks for reusable files only if a full copy would not
- * fit. `copied` is the bytes already in unfinished copies. */
+ * *content to its size. If a full copy would not fit, it looks for reusable
+ * files, and if necessary asks the daemon to make room. `copied` is the bytes
+ * already in unfinished copies. */
 static bool version_fits_disk(struct mirror_build *b, uint64_t copied,
 			      uint64_t *content)
 {
