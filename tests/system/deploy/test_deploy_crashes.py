@@ -168,6 +168,19 @@ def test_lost_old_content_is_reported_until_a_release_succeeds(net):
     fleet.push(fleet.target("app"), fleet.source("3")).expect("0 applied")
 
 
+def test_an_interrupted_release_does_not_hide_that_old_content_is_lost(net):
+    fleet = Fleet(net, "a")
+    host, check = fleet.first, f"rm -r {fleet.root}/.seedpeer-app; false"
+    fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
+    assert_not_restored(fleet.push(fleet.target("app", check=check), fleet.source("2")))
+    offer(fleet, fleet.target("app", prepare="kill -KILL $PPID"), fleet.source("3"))
+    start_and_die(host)
+    assert host.run("--delete", "--matching", "seedpeer.deploy.release.>").returncode == 0
+    host.start_agent()
+    fleet.push(fleet.target("other"), fleet.source("x")).expect("0 applied")
+    assert "; NOT restored" in (host.directory / "agent/app.state").read_text()
+
+
 def test_no_command_runs_if_the_interruption_cannot_be_counted(net):
     rehearsal = Rehearsal(net, "update", "file")
     rehearsal.reset()

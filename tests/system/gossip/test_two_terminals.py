@@ -248,12 +248,16 @@ def test_the_wait_is_announced_once_and_during_a_restart_only_on_a_terminal(net,
     crash(screen.process)
 
 
-def test_the_log_has_liveliness_before_its_reply(net):
-    net.start_seeds(1, liveness__interval="200ms")
-    a, b = net.peers(2)
-    exchange = rf"(in  Liveliness|out Liveliness Reply) {re.escape(b.address)}\b"
-    wait_until(lambda: len(re.findall(exchange, a.log_text())) >= 2)
-    assert re.findall(exchange, a.log_text())[:2] == ["in  Liveliness", "out Liveliness Reply"]
+def test_the_log_has_each_request_once_and_before_its_reply(net):
+    net.start_seeds(1)
+    peer, fake = net.peer(settings={"log.level": "debug"}, wait=True), net.fake()
+    link, _ = fake.ask_link(peer.address)
+    link.ping()
+    link.send("Get Peer List")
+    address = re.escape(fake.address)
+    peer.wait_log(f"out Peer List {address}")
+    expected = ["in  Liveliness", "out Liveliness Reply", "in  Get Peer List", "out Peer List"]
+    assert re.findall(rf"({'|'.join(expected)}) {address}\b", peer.log_text()) == expected
 
 
 @pytest.mark.parametrize("program", [PEER, SEED], ids=["peer", "seed"])

@@ -1,0 +1,20 @@
+"""Which programs contain tests/invariants. All other tests would also pass without them."""
+
+import re
+import subprocess
+
+import pytest
+
+from build_helpers import ROOT
+
+TESTS = {"sim", "unit/engine/test_catalog", "fuzz/replay_sketch", "fuzz/fuzz_sketch"}
+PRODUCT = {"bin/peer", "bin/deploy", "bin/lib/libseedpeer.so.0"}
+
+
+@pytest.mark.parametrize("options, checked", [([], TESTS), (["INVARIANTS=yes"], TESTS | PRODUCT)])
+def test_the_product_links_the_checks_only_on_request(tmp_path, options, checked):
+    commands = subprocess.check_output(
+        ["make", "-nC", ROOT, f"BUILD={tmp_path}", f"BIN={tmp_path}/bin", *options, "all",
+         *(tmp_path / name for name in TESTS)], text=True).replace("\\\n", "")
+    link = rf"-o {re.escape(str(tmp_path))}/(\S+) .*--wrap=catalog_.*/checks\.a"
+    assert set(re.findall(link, commands)) == checked
