@@ -182,7 +182,6 @@ static int prepare_download_locked(struct content *c, struct blob *b)
 		c->used -= b->charged - b->ref.size;
 		b->charged = b->ref.size;
 	}
-	d->search.size = b->ref.size;
 	d->search.progress_ms = clock_ms();
 	b->download = d;
 	b->delete_partial |= error != 0 && !resumes;

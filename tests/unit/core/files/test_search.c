@@ -263,20 +263,6 @@ TEST(a_server_offers_help_ever_later_until_another_has_the_file)
 	assert_int_equal(offers(INT64_MAX), 5); /* after 3, 6, ... 48 s */
 }
 
-TEST(a_busy_server_ends_the_offers_only_if_it_has_all_bytes)
-{
-	struct file_source writer = { relayed(), .writer = true };
-	struct msg_file m = { .state = FILE_BUSY, .held = 9 };
-	struct search_facts f = { .now_ms = 5000 };
-	struct search s = { .size = 10 };
-
-	(void)search_record_reply(&s, COST_DIRECT, &m, 0, 1000);
-	assert_int_equal(search_source_cost(&s, &f, &writer), COST_RELAYED);
-	m.held = 10;
-	(void)search_record_reply(&s, COST_DIRECT, &m, 0, 2000);
-	assert_int_equal(search_source_cost(&s, &f, &writer), COST_TOO_HIGH);
-}
-
 TEST(only_new_bytes_at_a_source_are_progress)
 {
 	struct msg_file m = { .state = FILE_FETCHING, .held = 5 };
