@@ -274,6 +274,8 @@ serve_metrics() {
 	for name in $names; do
 		# A new store has too little traffic for an estimate.
 		[ "$name" != seedpeer_store_window_seconds ] || continue
+		# Only a failing queue has this series.
+		[ "$name" != seedpeer_post_queue_trouble ] || continue
 		eventually on alpha "$(metric "${name}[ {]")"
 	done
 	on alpha "$(documented monitoring 'See the network' 1)
