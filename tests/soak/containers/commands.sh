@@ -21,8 +21,9 @@ start_command() {
 
 # await_command NAME PATTERN: the operator sees a matching line.
 await_command() {
+	local said=$WORK/alpha/home/ann/$1.said
 	wait "${askers[$1]}"
-	grep -C 9 "$2" "$WORK/alpha/home/ann/$1.said"
+	grep -C 9 "$2" "$said" || die "no line of $1 matches '$2': $(head "$said")"
 }
 
 # has_lines HOST NAME WORDS: these are the lines of /root/NAME.
@@ -55,11 +56,12 @@ reboot_by_command() {
 	eventually run '[ ! -e /run/old-boot ]' --machine shop17 --wait 10
 }
 
-# restart_by_command: the script also prints after the agent that read its output has ended.
+# restart_by_command: the script outlives the agent that started it, and the next agent
+# delivers the result.
 restart_by_command() {
 	start_command restart 'set -e; systemctl restart seedpeer-peer@any seedpeer-deploy
 		sleep 3; seq 100000; echo end >>/root/restart' shop18
-	await_command restart '^shop18 *unknown'
+	await_command restart '^shop18 *ok'
 	eventually has_lines shop18 restart 'start end'
 }
 
@@ -69,7 +71,6 @@ reboot_during_commands() {
 	local name start stubborn='trap "" TERM; sleep 600'
 	start_command orphan "$stubborn" shop18
 	on shop18 'systemctl restart seedpeer-deploy'
-	await_command orphan '^shop18 *unknown'
 	start_command long 'sleep 600' shop18
 	start_command stubborn "$stubborn" shop18
 	on shop18 'pgrep -cxf "sleep 600" | grep -x 3'
@@ -77,7 +78,7 @@ reboot_during_commands() {
 	timed 'a shutdown during three commands' shut_down shop18
 	[ $((SECONDS - start)) -le 10 ]
 	boot shop18
-	for name in long stubborn; do
+	for name in orphan long stubborn; do
 		await_command $name '^shop18 *unknown'
 	done
 }
