@@ -11,7 +11,7 @@
 /* Names and callbacks for the in-memory data that a journal file stores. */
 struct mirrored {
 	const char *event; /* the event name for log lines about the file */
-	/* What log lines call the stored data, and the file. */
+	/* The names of the stored data and of the file, for log lines. */
 	const char *contents, *file;
 	db_reader *restore;
 	/* Marks all data in memory as unsaved, because the file is new or has
