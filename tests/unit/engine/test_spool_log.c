@@ -59,6 +59,8 @@ static void begin(void)
 static void end(void)
 {
 	spool_close(&queue);
+	/* The removal stays on the mount of the working directory. */
+	assert_int_equal(chdir("/tmp"), 0);
 	assert_true(tree_remove_recursive(AT_FDCWD, queue.id.folder));
 }
 
