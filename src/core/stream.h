@@ -50,8 +50,8 @@ struct cursor {
 	bool begun, current;
 	bool fetching; /* the consumer has not yet read all known history */
 	bool awaits; /* the node is still waiting for history from neighbors */
-	/* A neighbor offers more history. If `awaits` is false, it keeps
-	 * failing to send it. */
+	/* A neighbor offers more history. If `awaits` and `alone` are false, it
+	 * keeps failing to send it. */
 	bool offered;
 	/* All links were lost while history was on offer, and no neighbor has
 	 * announced its store since. */

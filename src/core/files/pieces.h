@@ -8,8 +8,8 @@
  * again. When a connection ends, pieces_release_claims frees its claims;
  * received blocks stay.
  *
- * Like all of core/files, this does no I/O and takes no locks. The caller,
- * engine/files, holds content.mu; engine/files/content.h has the overview. */
+ * Like all of core/files, this does no I/O and takes no locks. content.mu
+ * guards a download once it is shared; see engine/files/content.h. */
 #ifndef CORE_PIECES_H
 #define CORE_PIECES_H
 

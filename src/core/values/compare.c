@@ -8,7 +8,8 @@
 /* After this many fast ping replies, a slow neighbor loses its turn to
  * answer. */
 #define TURN_PINGS 4
-/* The longest wait for the next frame of an answer before other links go on. */
+/* Our own answer with a large write extends a neighbor's turn for at most this
+ * long after the last large frame. */
 #define ANSWER_PART_MS 30000
 /* In a table with fewer keys, comparing the sums of cells saves no traffic. */
 #define CELLS_MIN_KEYS 8192

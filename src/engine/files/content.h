@@ -24,9 +24,9 @@
  *                 frees the download once no job uses it.
  *   whole         partial.c or put.c has stored it. `needs_verify` has it
  *                 read again, and damage makes it a download again.
- *   unreferenced  No key or running write refers to it. previous.c may keep
- *                 it as a base. Otherwise the scheduler removes it once the
- *                 record that replaced it is synced.
+ *   unreferenced  No key or running write refers to it. previous.c may keep it
+ *                 as a base. Otherwise it goes once the record that replaced it
+ *                 is synced or the disk fails; after a day if none is known.
  *
  * Threads: one scheduler; a pool thread for each connection to a source and
  * each long job on the disk; and the threads of callers and of served

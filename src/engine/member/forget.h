@@ -9,8 +9,8 @@
 /* Asks all seeds in parallel to forget the machine. Returns how many may still
  * remember it. */
 size_t forget_at_seeds(const struct member *me, const char *name);
-/* Catches up a seed that has missed a `forget`: of the `machines` that it
- * remembers, it is told to forget those whose records are deleted here. */
+/* Tells a seed to forget those of its `machines` whose records were deleted
+ * here after their start. Does nothing while values are being exchanged. */
 void forget_missed(const struct member *me, const struct config_seed *seed,
 		   const struct member_list *machines, struct waker *w);
 

@@ -220,8 +220,8 @@ static void request_dial_backs(struct reach_test *s, int64_t head_start_ms,
 	pool_join(pool);
 }
 
-/* Asks other hosts to dial each seed that runs on this machine, and appends the
- * result as a JSON field. */
+/* Asks other hosts to dial each seed that runs on this machine, until one
+ * fails, and appends the result as a JSON field. */
 static void report_seed_port(struct reach_test *s, int64_t wait_ms,
 			     struct buf *b)
 {

@@ -6,8 +6,9 @@
 /* Rounds about files can be this short, so that the progress line stays
  * current. */
 #define FILES_ROUND_MS 1000
-/* The initial interval between the starts of two rounds. It doubles with each
- * round, PACE_DOUBLINGS times. */
+/* The initial interval between the starts of two rounds, without YIELD_MS. It
+ * doubles with each round, PACE_DOUBLINGS times, but not beyond a round's time
+ * limit. */
 #define PACE_FIRST_MS 125
 #define PACE_DOUBLINGS 5
 #define SPREAD_MS 50 /* The time that a write needs to reach 100 members. */

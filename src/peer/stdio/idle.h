@@ -1,5 +1,5 @@
-/* Ends `receive --wait` once no message has come for that long. Only the main
- * thread calls these functions. */
+/* Ends `receive --wait` once no message has come for that long, and no history
+ * is arriving. Only the main thread calls these functions. */
 #ifndef PEER_STDIO_IDLE_H
 #define PEER_STDIO_IDLE_H
 
