@@ -82,7 +82,7 @@ static size_t format_message_line(void *ctx, size_t index,
 /* Returns whether these messages get a log line each, rather than one for the
  * batch. The rate is limited because logging a flood would take a tenth of the
  * CPU time, and rotate all other lines out of the log within seconds. */
-static bool may_log_each_message(struct member *me, uint64_t count)
+static bool may_log_each(struct member *me, uint64_t count)
 {
 	int64_t now_ms = clock_ms(), paid_ms = me->message_lines_ms;
 
@@ -104,7 +104,7 @@ void message_log(struct member *me, const struct slice *v,
 
 	if (!log_wants(me->log, LOG_INFO))
 		return;
-	if (!may_log_each_message(me, slice_count(v))) {
+	if (!may_log_each(me, slice_count(v))) {
 		log_event(me->log, LOG_INFO, KIND_MESSAGE,
 			  from != NULL ? WAY_IN : WAY_OUT, "Messages", from,
 			  "origin=%s seq=%llu..%llu",
