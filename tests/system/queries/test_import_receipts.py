@@ -11,8 +11,11 @@ from test_lost_answers import send
 from value_host import as_import, base64_of, record
 
 
-def receiver(net, has):
-    """Returns a host, and the Looks at a member that has key number n if has(n)."""
+def receiver(net, has, replaced=()):
+    """Returns a host, and the Looks at a member that has key number n if has(n).
+
+    For the numbers in `replaced`, the member has a newer write instead.
+    """
     def dispatch(link, got):
         if got.type == "Liveliness":
             send(link, "Liveliness Reply", nonce=got["nonce"], neighbors=0, queries=True,
@@ -21,8 +24,11 @@ def receiver(net, has):
             return
         keys = [got["key"], *got.fields.get("keys", "").split()]
         looks.append(keys)
-        held = [has(int(key[2:])) for key in keys]
-        further = {"states": "n" * len(held[1:])} if held[1:] and all(held) else {}
+        numbers = [int(key[2:]) for key in keys]
+        held = [has(n) for n in numbers]
+        further = {"winner": "1" * 32} if numbers[0] in replaced else {}
+        if held[1:] and all(held) and not any(n in replaced for n in numbers[1:]):
+            further["states"] = "n" * len(held[1:])
         send(link, "View", **fake.who, time=1, count=0, peers=[], has_value=held[0], **further)
 
     looks = []
@@ -75,3 +81,11 @@ def test_questions_return_to_groups_after_they_overtake_the_transfer(net):
     host, looks = receiver(net, has)
     assert confirm(host, 3000, "--wait", "60") == 0
     assert not late and sum(len(keys) == 1 for keys in looks) < 200
+
+
+def test_newer_writes_do_not_cost_a_failed_group_each(net):
+    replaced = range(150, 6000, 150)
+    host, looks = receiver(net, lambda n: True, replaced)
+    assert confirm(host, 6000, "--wait", "60") == 0
+    returns_to_groups = sum(len(a) == 1 and len(b) > 1 for a, b in zip(looks, looks[1:]))
+    assert returns_to_groups < len(replaced) / 2
