@@ -21,11 +21,13 @@ def prose(page):
     return FENCED.sub("", page.read_text(encoding="utf-8"))
 
 
+def fenced_lines(page):
+    return [line for block in FENCED.findall(page.read_text(encoding="utf-8"))
+            for line in block.splitlines()[1:-1]]
+
+
 def code_lines(page):
-    lines = re.findall(r"(?m)^    .*", prose(page))
-    for block in FENCED.findall(page.read_text(encoding="utf-8")):
-        lines += block.splitlines()[1:-1]
-    return lines
+    return re.findall(r"(?m)^    .*", prose(page)) + fenced_lines(page)
 
 
 @functools.cache
@@ -105,7 +107,8 @@ def is_too_long(line):
 def test_the_lines_of_recipes_are_short_enough_to_read():
     assert is_too_long("    $ " + "x" * 94) and not is_too_long("    peer: " + "x" * 94)
     long = [f"{page.name}: {line}" for page in [ROOT / "README.md", *USER_PAGES]
-            for line in code_lines(page) if is_too_long(line)]
+            for line in code_lines(page)
+            if is_too_long(line) or (len(line) > 95 and line in fenced_lines(page))]
     assert not long, "\n".join(long)
 
 
