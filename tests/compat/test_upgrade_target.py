@@ -74,3 +74,7 @@ def test_both_targets_upgrade_restore_and_go_back(net, released, monkeypatch, is
     run("dpkg", "-P", *LIBRARIES)
     assert push(today, two / "seedpeer_2_all.deb") == "2"
     assert push(today, one) == "1"
+    run("dpkg", "-i", two / "seedpeer_2_all.deb")
+    health = re.search("^health = (.*)", (fleet.work / "upgrade.target").read_text(), re.M)[1]
+    done = subprocess.run(["sh", "-ec", health], stdout=subprocess.PIPE, text=True, check=False)
+    assert done.returncode == 1 and done.stdout.startswith("the installed version is not ")

@@ -153,7 +153,10 @@ repairs() {
 	cut_each_step gamma peer@any seed@node3
 	upgrade_while_locked
 	end_a_hung_reload
+	find_a_stopped_seed
 	install_by_command
 	outlast_the_wait
-	find_a_stopped_seed
+	# apt has replaced the package that was pushed.
+	fails_with '^shop18 *unhealthy *upgrade .*the installed version is not' \
+		as_ann 'seedpeer-deploy check'
 }
