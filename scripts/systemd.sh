@@ -694,6 +694,19 @@ restart_one_by_one() {
 	on_all 'systemctl is-active nginx; ! cmp -s /run/nginx.pid before'
 }
 
+# The recipe of docs/files.md, with its reload. It replaces the value hook and the polkit rule.
+install_a_file() {
+	local recipe=(files 'Installing a file with a hook')
+	on_all "$(documented "${recipe[@]}" 1)
+		$(saved "${recipe[@]}" 1 '>/etc/seedpeer/on-value')
+		sed -i '\$s/\$/ \\&\\& systemctl reload nginx/' /etc/seedpeer/on-value
+		$(merged "${recipe[@]}" 2)
+		$(documented "${recipe[@]}" 4)
+		$(documented "${recipe[@]}" 2)"
+	eventually on alpha "seq 100000 >app.tar.zst; $(documented "${recipe[@]}" 3)"
+	on_all 'runuser -u www-data cat /srv/app/app.tar.zst | cmp - <(seq 100000)'
+}
+
 # released_package VERSION: prints its path.
 released_package() {
 	local source
@@ -746,6 +759,7 @@ daily_use() {
 	bare_peer
 	stop_the_peer
 	switch_a_machine_off
+	install_a_file
 }
 
 recipes() {
