@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import os
+import re
 import resource
 import shutil
 import signal
@@ -11,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from api_host import (AUTH, MESSAGES, NGINX, TOKEN, ApiHost, Stream, alone, documented_proxy,
                       examples, linked)
+from build_helpers import ROOT
 from journal_host import JournalHost, numbered
 from net import holds, wait_until
 
@@ -185,6 +187,12 @@ def test_the_server_rests_while_it_is_out_of_descriptors(net):
         assert health.result()[0] == 200
 
 
+def shown_by_curl():
+    """Returns the lines of output that the page shows for its first example."""
+    page = (ROOT / "docs/http.md").read_text(encoding="utf-8")
+    return re.findall(r"(?m)^    (.+)", re.search("(?s)The first request.*?\n#", page)[0])
+
+
 @pytest.mark.parametrize("tool, language, command, expected", [
     ("curl", "sh", ["bash", "-ec"], '"data":"deploy 42"'),
     ("node", "js", ["node", "--input-type=module", "-e"], "deploy.web deploy 42"),
@@ -197,6 +205,10 @@ def test_the_documented_examples(net, tool, language, command, expected):
     wait_until(lambda: any(expected.encode() in line for line in example.lines()), 30)
     host.down()
     assert example.wait() == 0
+    if tool == "curl":
+        for line in shown_by_curl():
+            fixed_parts = re.split(r"[\w.]*\d[\w.]*|\.\.\.", line)
+            assert re.search(".+".join(map(re.escape, fixed_parts)), example.out().decode()), line
 
 
 @pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")

@@ -107,6 +107,12 @@ def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
         f"systemctl enable --now {name}"]
 
 
+def test_the_packages_are_installed_as_in_the_shop_example():
+    """The scenario `programs` of scripts/systemd.sh runs that example's commands."""
+    command = re.search(r"(?m)^    # apt install .*\n", PAGE)[0]
+    assert command in (SOURCE.parent / "shop.md").read_text(encoding="utf-8")
+
+
 def test_the_network_in_one_process(net):
     done = net.run(sys.executable, "-c", on_loopback(block("python", 'seed="a"')),
                    env={"PYTHONPATH": f"{BIN}/lib"}, timeout=60)
