@@ -319,9 +319,10 @@ EXPECTED["0.14.0"] = {
         "it expects the version number of its own release",
     "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
         "it looks for the new command `posts show` in the old manual",
-    "test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it":
-        "it looks for the new metric value_links in the old manual",
 }
+for version in "0.13.0", "0.14.0":
+    EXPECTED[version]["test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it"] = (
+        "it looks for the new metric value_links in the old manual")
 for differences in EXPECTED.values():
     for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
                  "test_who_only_publishes_asks_for_no_history"):
