@@ -406,6 +406,14 @@ def wait_for_the_log(request, monkeypatch):
                             lambda *given: net.wait_until(lambda: has(*given)))
 
 
+@pytest.fixture(autouse=True)
+def keep_earlier_runs(request, monkeypatch):
+    """Gives the pytest that some tests start a folder of its own. Otherwise it deletes the
+    large folders of earlier runs, which can take longer than the test waits."""
+    if request.node.path.name in ("test_tiers.py", "test_guard.py"):
+        monkeypatch.setenv("PYTEST_ADDOPTS", "--basetemp=scratch")
+
+
 def pytest_sessionfinish(session):
     if hasattr(session.config, "workerinput"):  # a worker of xdist sees only some of the tests
         return

@@ -32,7 +32,8 @@ def test_the_quick_files_exist_and_cover_every_subject():
 def test_a_skipped_test_fails_with_no_skips(net, options, status):
     (net.directory / "conftest.py").write_text("from fixtures import *")
     (net.directory / "test_skip.py").write_text("import pytest\ndef test(): pytest.skip('no')")
-    done = net.run(sys.executable, "-m", "pytest", "test_skip.py", *options,
+    # Without --basetemp, pytest also deletes the large folders of earlier runs.
+    done = net.run(sys.executable, "-m", "pytest", "--basetemp=scratch", "test_skip.py", *options,
                    env={"PYTHONPATH": ":".join(map(str, ROOT.glob("tests/support/*"))),
                         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
     assert done.returncode == status, done.stdout
