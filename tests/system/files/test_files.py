@@ -252,12 +252,17 @@ def attached(net, seedpeer, monkeypatch):
         yield host, peer, file
 
 
-def put_with(peer, file, done, action):
-    """Puts the file, and calls the action once, when that many bytes are copied."""
+def put_with(peer, file, action, stored_on=None):
+    """Puts the file, and calls the action once: before the first byte, or when that host has
+    stored the content but not its record. The count of copied bytes does not tell that
+    moment, because it is already complete while the daemon syncs."""
     actions = [action]
+
+    def progress(*_):
+        if actions and (stored_on is None or stored(stored_on, "?" * 64)):
+            actions.pop()()
     file.seek(0)
-    peer.put_file("file~a", file,
-                  progress=lambda _, n, __: n == done and actions and actions.pop()())
+    peer.put_file("file~a", file, progress=progress)
 
 
 @slow
@@ -265,10 +270,10 @@ def test_a_file_that_changes_while_it_is_read_is_not_stored(attached):
     host, peer, file = attached
     for change in lambda: os.pwrite(file.fileno(), b"x", 0), lambda: os.truncate("a", 5):
         os.utime("a", (1, 1))
-        assert errno_of(put_with, peer, file, 0, change) == errno.EBUSY
+        assert errno_of(put_with, peer, file, change) == errno.EBUSY
     wait_until(lambda: not stored(host), T)
     assert not host.rows("file~>")
-    put_with(peer, file, 0, lambda: os.unlink("a"))
+    put_with(peer, file, lambda: os.unlink("a"))
 
 
 @slow
@@ -281,7 +286,7 @@ def test_a_restart_between_the_steps_of_a_put_is_no_refusal(attached):
             path.unlink()
         host.up()
     with pytest.raises(OSError, match="not written") as caught:
-        put_with(peer, file, len(DATA), restart)
+        put_with(peer, file, restart, stored_on=host)
     assert caught.value.errno == errno.EIO and not host.rows("file~>")
 
 
@@ -295,7 +300,7 @@ def test_content_of_a_killed_put_stays_until_its_key_is_deleted(attached):
         host.up()
         raise InterruptedError
     with pytest.raises(InterruptedError):
-        put_with(peer, file, len(DATA), crash)
+        put_with(peer, file, crash, stored_on=host)
     host.succeeds("delete", "file~other", "--confirm")
     assert stored(host, "?" * 64), "a neighbor might have the record"
     host.succeeds("delete", "file~a", "--confirm")
