@@ -253,9 +253,9 @@ def attached(net, seedpeer, monkeypatch):
 
 
 def put_with(peer, file, action, stored_on=None):
-    """Puts the file, and calls the action once: before the first byte, or when that host has
-    stored the content but not its record. The count of copied bytes does not tell that
-    moment, because it is already complete while the daemon syncs."""
+    """Puts the file, and calls the action once: before the first byte or, with `stored_on`,
+    once the content has its final name on that host. The count of copied bytes does not tell
+    that moment, because it is already complete while the daemon syncs."""
     actions = [action]
 
     def progress(*_):
@@ -281,13 +281,14 @@ def test_a_restart_between_the_steps_of_a_put_is_no_refusal(attached):
     host, peer, file = attached
 
     def restart():
+        upload(host, "b", b"x")  # ends after the daemon has synced the first content and replied
         host.down()
         for path in stored(host):  # the daemon removes them if it has the time
             path.unlink()
         host.up()
-    with pytest.raises(OSError, match="not written") as caught:
+    with pytest.raises(OSError, match="not written: .* does not have the content") as caught:
         put_with(peer, file, restart, stored_on=host)
-    assert caught.value.errno == errno.EIO and not host.rows("file~>")
+    assert caught.value.errno == errno.EIO and not host.rows("file~a")
 
 
 @slow
