@@ -407,6 +407,20 @@ def wait_for_the_log(request, monkeypatch):
 
 
 @pytest.fixture(autouse=True)
+def kill_once_stored(request, monkeypatch):
+    """Makes one test kill its daemon once the content is stored. By itself it does so when all
+    bytes are copied, which is too early on a slow disk."""
+    if request.node.name != "test_content_of_a_killed_put_stays_until_its_key_is_deleted":
+        return
+    host = request.getfixturevalue("attached")[0]
+
+    def put_with(peer, file, _, crash):
+        peer.put_file("file~a", file,
+                      progress=lambda *_: request.module.stored(host, "?" * 64) and crash())
+    monkeypatch.setattr(request.module, "put_with", put_with)
+
+
+@pytest.fixture(autouse=True)
 def keep_earlier_runs(request, monkeypatch):
     """Gives the pytest that some tests start a folder of its own. Otherwise it deletes the
     large folders of earlier runs, which can take longer than the test waits."""
