@@ -93,26 +93,40 @@ def test_an_acknowledged_message_survives_a_power_loss(open_till):
     till.host.expect(["sale 1", large])
 
 
-@pytest.mark.parametrize("online", [False, True])
-def test_a_message_that_the_journal_knows_but_has_lost_is_repeated(open_till, net, online):
-    """The power loss spares a later message, and the row of the sale, but not its blocks."""
-    till, other = open_till(cut_off)
-    host, large = till.host, "x" * 60000
+def lose_blocks(till, number, data):
+    """Cuts the power during a sale. That spares a later message, and the row of the sale, but not
+    its blocks. Returns False if the data survived in the row, where the daemon puts it after a
+    write that took over a second."""
+    host = till.host
     host.restart()  # the sale is the first of its run
-    with host.disk("volatile"), till.stuck(host.blocks.name, 2, large):
+    with host.disk("volatile"), till.stuck(host.blocks.name, number, data):
         wait_until(lambda: not till.log.with_suffix(".log.undo").exists(), what="the log's sync")
         till.peer.send("later")
         host.wait_status(published=2)
         host.process.kill()
-    host.journal.with_name("messages.db-wal.undo").unlink()
+    wal = host.journal.with_name("messages.db-wal")
+    wal.with_name("messages.db-wal.undo").unlink()
     assert host.lose_power() > 0
+    lost = data[:1000].encode() not in host.journal.read_bytes() + wal.read_bytes()
     host.up()
+    return lost
+
+
+@pytest.mark.parametrize("online", [False, True])
+def test_a_message_that_the_journal_knows_but_has_lost_is_repeated(open_till, net, online):
+    till, other = open_till(cut_off)
+    for letter in "vwxyz":
+        last, large = till.last(), letter * 60000
+        if lose_blocks(till, last + 1, large):
+            break
+    else:
+        pytest.fail("each sale survived in its row")
     if online:
         net.seed(0)
         other.up()
-        host.wait_status(neighbors=1)
-    assert till.last() == 1
-    assert not till.sell(2, large).repeated
+        till.host.wait_status(neighbors=1)
+    assert till.last() == last
+    assert not till.sell(last + 1, large).repeated
 
 
 def test_a_full_or_failing_disk_refuses_until_it_works(open_till):
