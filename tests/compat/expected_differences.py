@@ -239,10 +239,12 @@ EXPECTED["0.9.0"] = {
         "it expects the daemon to refuse a 65th query of another name, which now has a place",
     "test_deploy_trial.py::test_a_full_disk_is_measured_and_not_read_from_the_error":
         "as with 0.8.0, a trial moves on if prepare names a full disk",
-    **dict.fromkeys(["test_name_server.py::test_a_machine_reboots_without_a_name_server",
-                     "test_name_server.py::test_root_writes_no_addresses_through_another_users_link"
-                     ], "it counts the files addresses-*, of which each seed now has two"),
 }
+for version in "0.8.0", "0.9.0":
+    EXPECTED[version] |= dict.fromkeys((
+        "test_name_server.py::test_a_machine_reboots_without_a_name_server",
+        "test_name_server.py::test_root_writes_no_addresses_through_another_users_link",
+    ), "it counts the files addresses-*, of which each seed now has two")
 
 EXPECTED["0.10.0"] = dict.fromkeys((
     "test_calls.py::test_a_program_that_never_answers_harms_nobody_else",
@@ -353,6 +355,9 @@ NOT_RUN_BEFORE_0_9 = {
     f"test_deploy_crashes.py::test_a_release_waits_for_the_boot_and_survives_a_shutdown[{late}]":
         "it counts the calls of systemctl, which a second process of the agent now makes too"
     for late in (False, True)
+} | {
+    "test_name_server.py::test_a_link_stays_direct_if_its_handshake_only_loses_packets":
+        "it fails if the other machine dials first, although that link is direct too",
 }
 
 
