@@ -351,6 +351,7 @@ NOT_RUN |= {
     "test_deploy_crashes.py::test_a_bad_release_that_restarts_the_daemon_is_not_tried_again":
         "a change of another target now permits a retry, and its reload then waits for ever",
 }
+# These are skipped in 0.8.0 too, and run from 0.9.0 on.
 NOT_RUN_BEFORE_0_9 = {
     f"test_deploy_crashes.py::test_a_release_waits_for_the_boot_and_survives_a_shutdown[{late}]":
         "it counts the calls of systemctl, which a second process of the agent now makes too"
