@@ -131,9 +131,10 @@ def test_full_servers_link_after_a_restart_without_seeds(net):
         server.down()
     for server in servers:  # each fills up while the other is away
         server.up()
-        for _ in range(12):
-            net.fake().link(server.listen)
-        net.fake().link(server.listen, urgent=True)
+        for urgent in [False] * 12 + [True]:
+            member = net.fake()
+            member.verdict = "busy"  # a server that could dial two of them would seek no other
+            member.link(server.listen, urgent=urgent)
         server.process.send_signal(signal.SIGSTOP)
     for server in servers:
         server.process.send_signal(signal.SIGCONT)
