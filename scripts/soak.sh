@@ -216,7 +216,8 @@ web-servers() {
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs
-# load the library in ../lib, so their copies use today's.
+# load the library in ../lib, so their copies use today's. Releases up to 0.4.0
+# skip their long tests unless SEEDPEER_FULL is set.
 tests_of_release() {
 	local version=$1 mixed=build/released/mixed
 	local source=build/released/$version
@@ -227,7 +228,7 @@ tests_of_release() {
 	mkdir -p $mixed/bin
 	cp -a build/gcc/bin/{seed,peer,deploy,lib} "$source/bin/tests" $mixed/bin
 	cp -a build/gcc/bench $mixed
-	PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
+	SEEDPEER_FULL=1 PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
 		processes released/mixed "$source/tests/system" \
 		-p expected_differences --release "$version" -rfEx -n $WORKERS
 }

@@ -54,6 +54,8 @@ EXPECTED["0.3.0"] = {
         "it expects status 0 for a message that is in the memory of one daemon only",
     "test_send_json.py::test_objects_survive_a_round_trip":
         "it expects status 0 for a line that is neither published nor a real report of a gap",
+    "test_house.py::test_the_source_compiles_with_musl_too":
+        "it compiles the old source without sqlite3.h, and so fails with 0.3.0 too",
 }
 for differences in EXPECTED.values():
     differences |= dict.fromkeys((
@@ -74,7 +76,13 @@ EXPECTED["0.4.0"] = {
         "it rejects the new metric values_deleted_bytes",
     "test_query_programs.py::test_a_failure_has_the_end_of_stderr_and_truncated_text_stays_text":
         "it expects a raw copy of a query's stderr, which could forge log lines; it is now logged",
+    "test_values_disk.py::test_a_neighbor_acknowledges_while_the_disk_is_full_and_the_hook_pauses":
+        "it expects no warning for a value that is not on this disk; the status is the same",
 }
+for version in "0.3.0", "0.4.0":
+    EXPECTED[version][
+        "test_installed_library.py::test_the_examples_work_from_the_debian_packages"
+    ] = "it does not unpack the package that has the examples, and so fails with that release too"
 for differences in EXPECTED.values():
     differences["test_doctor.py::test_every_fault_is_named_with_its_cure"] = (
         "it expects a low soft limit of descriptors to be wrong, which a daemon now raises")
