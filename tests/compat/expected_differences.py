@@ -435,6 +435,18 @@ def kill_once_stored(request, monkeypatch):
 
 
 @pytest.fixture(autouse=True)
+def wait_for_the_value_hook(request, monkeypatch):
+    """Gives one test of 0.4.0 more time. Its daemon restarts without a neighbor, and since 0.5.0
+    the value hook then waits for one for up to 60 s."""
+    if (request.config.getoption("release") != "0.4.0"
+            or request.node.name != "test_power_losses_during_queued_writes"):
+        return
+    wait = request.module.wait_until
+    monkeypatch.setattr(request.module, "wait_until",
+                        lambda condition, seconds, what: wait(condition, seconds + 60, what))
+
+
+@pytest.fixture(autouse=True)
 def keep_earlier_runs(request, monkeypatch):
     """Gives the pytest that some tests start a folder of its own. Otherwise it deletes the
     large folders of earlier runs, which can take longer than the test waits."""
