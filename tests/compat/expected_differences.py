@@ -333,6 +333,11 @@ EXPECTED["0.14.0"] = {
 for version in "0.13.0", "0.14.0":
     EXPECTED[version]["test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it"] = (
         "it looks for the new metric value_links in the old manual")
+
+EXPECTED["0.15.0"] = {
+    "test_versions.py::test_the_library_has_the_number_of_this_version":
+        "it expects the version number of its own release",
+}
 for differences in EXPECTED.values():
     for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
                  "test_who_only_publishes_asks_for_no_history"):
