@@ -12,3 +12,5 @@ from fixtures import *  # noqa: E402,F401,F403
 from start_order import site  # noqa: E402,F401
 from tiers import (pytest_collection, pytest_collection_modifyitems,  # noqa: E402,F401
                    pytest_xdist_make_scheduler)
+
+pytest_plugins = ["late"]
