@@ -1,7 +1,7 @@
 """The page of a daemon that knows absent machines."""
 
 from machine_helpers import gather, machine, switch_off
-from test_live_network import count, with_page
+from page_helpers import count, with_page
 
 
 def test_absent_machines_are_listed_until_they_return(page, net, tmp_path):

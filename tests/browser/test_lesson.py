@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from net import wait_until
-from test_live_network import count, with_page
+from page_helpers import count, with_page
 
 LESSON = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")
 PEERS = int(re.search(r"demo.sh --peers (\d+)", LESSON)[1]) + 2  # the tour adds two

@@ -4,20 +4,11 @@ import base64
 import signal
 
 import pytest
-from net import free_port, wait_until
+from net import wait_until
+from page_helpers import count, with_page
 from releases import NEW, OLD, only
 
 KEY = base64.b64encode(bytes(range(32))).decode()
-
-
-def with_page(net, port=None):
-    """The settings of a daemon with a page, and the page's address."""
-    at = f"127.0.0.1:{port or free_port('127.0.0.1')}"
-    return {"http.listen": at, "http.page": "talk"}, f"http://{at}/"
-
-
-def count(selector, n):
-    return f"all('{selector}').length === {n}"
 
 
 def test_a_daemon_that_starts_again(page, net):

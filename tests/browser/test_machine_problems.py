@@ -1,7 +1,7 @@
 """The page lists the problems of machines, and spares relayed ones while it is untouched."""
 
 from net import wait_until
-from test_live_network import count
+from page_helpers import count
 
 STATUS = "all('#status')[0].textContent"
 PROBLEMS = {"low_disk": "is low on disk space", "lacks_files": "is missing files",

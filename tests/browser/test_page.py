@@ -4,29 +4,10 @@ import time
 
 import pytest
 from net import wait_until
+from page_helpers import CONTRAST
 
 MARKUP = "<img src=x onerror=alert(1)> \"quoted\" 'too' & \u202eback \u2067and forth"
 SHOWN = "<img src=x onerror=alert(1)> \"quoted\" 'too' & \\u202eback \\u2067and forth"
-
-# The least contrast between any visible text and what is behind it.
-CONTRAST = """
-const light = color => {
-    const [r, g, b] = color.match(/[0-9.]+/g).slice(0, 3).map(c => c / 255)
-        .map(c => c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4);
-    return 0.2126 * r + 0.7152 * g + 0.0722 * b;
-};
-const behind = element => {
-    const color = getComputedStyle(element).backgroundColor;
-    return color !== "rgba(0, 0, 0, 0)" ? color : behind(element.parentElement);
-};
-const texts = all("h1, h2, p, li, button, td, th, small, time, .name")
-    .filter(e => e.textContent.trim() && e.getClientRects().length);
-return Math.min(...texts.map(e => {
-    const style = getComputedStyle(e);
-    const pair = [light(e.matches(".name") ? style.fill : style.color), light(behind(e))];
-    return (Math.max(...pair) + 0.05) / (Math.min(...pair) + 0.05);
-}));
-"""
 
 
 def test_a_network_appears_and_asks_nobody_else(page, mock):

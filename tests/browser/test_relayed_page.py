@@ -2,7 +2,7 @@
 
 from machine_helpers import gather, machine
 from net import PEER
-from test_live_network import count, with_page
+from page_helpers import count, with_page
 
 
 def test_relayed_machines_have_no_made_up_address(page, net, tmp_path):

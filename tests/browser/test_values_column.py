@@ -1,8 +1,7 @@
 """The page shows failed value hooks, and tables that differ."""
 
 from machine_helpers import gather, machine
-from test_live_network import count, with_page
-from test_page import CONTRAST
+from page_helpers import CONTRAST, count, with_page
 from value_host import ValueHost
 
 CELLS = "all('#rows td[data-name=Values]')"

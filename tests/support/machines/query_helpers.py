@@ -1,5 +1,8 @@
 """Helpers for the tests of queries."""
 
+import json
+
+import client
 from net import PEER, wait_until
 
 
@@ -22,3 +25,7 @@ def start(net, *settings, keyed=True):
     peers = [net.peer(settings=s) for s in settings]
     wait_until(lambda: len(net.known()) == len(peers))
     return peers
+
+
+def send(link, kind, **fields):
+    link.send_bytes(client.frame(json.dumps({"type": kind, **fields}).encode()))

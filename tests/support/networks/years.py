@@ -1,14 +1,13 @@
 """Gives a network of bad_days_fleet.py the traces of five years, in seconds."""
 
 import json
-import struct
 import time
 
 import client
 from file_fleet import content_id
-from fixtures import preloaded
 from net import wait_until
 from old_messages import DAY_MS, old_neighbor
+from shifted_clock import ShiftedClock
 from value_host import record, values_frame
 
 SHOPS = 100
@@ -19,15 +18,12 @@ class Uptime:
     """The time since boot of these machines' daemons, which must not run yet."""
 
     def __init__(self, net, machines):
-        self.path = net.directory / "uptime"
-        self.path.write_bytes(bytes(24))
-        env = {**preloaded("clock_shim", net.directory), "CLOCK_SHIM": str(self.path)}
+        self.clock = ShiftedClock(net.directory)
         for machine in machines:
-            machine.daemon_env = env
+            machine.daemon_env = self.clock.env
 
     def advance_to(self, days):
-        with open(self.path, "r+b") as file:
-            file.write(struct.pack("qqq", 0, 0, days * DAY_MS // 1000))
+        self.clock.set(uptime=days * DAY_MS // 1000)
 
 
 def parts(items, size):

@@ -11,7 +11,6 @@ import json
 import os
 import shutil
 import signal
-import struct
 import subprocess
 import threading
 import time
@@ -22,6 +21,7 @@ from hosts import run
 from local_host import KEY, OTHER_KEY, ask_status, listens
 from net import REPORT, environment, freeze, wait_until
 from real_disk import Disk
+from shifted_clock import ShiftedClock
 
 DAEMON, USER = 60001, 60002
 AS_DAEMON = ["setpriv", f"--reuid={DAEMON}", f"--regid={DAEMON}", "--clear-groups"]
@@ -113,7 +113,7 @@ class Machine:
             (self.directory / name).chmod(mode)
         for name, secret in ("key", KEY), ("token", TOKEN):
             self.install_secret(self.etc / name, secret)
-        (self.directory / "clock").write_bytes(bytes(24))
+        self.clock = ShiftedClock(self.directory, self.fleet.clock_shim)
         for name in "worker", "hook":
             (self.seen / name).touch()
             (self.seen / name).chmod(0o666)
@@ -157,9 +157,6 @@ class Machine:
                 f"--set=peer.state_dir={disk}/marks", "--exec", self.script("worker")),
         }[part]
 
-    def clock_variables(self):
-        return {**self.fleet.clock_shim, "CLOCK_SHIM": str(self.directory / "clock")}
-
     def enter(self):
         return self.fleet.hosts.prefix(self.namespace)
 
@@ -168,7 +165,7 @@ class Machine:
             with self.fleet.starting:
                 self.services[part] = self.fleet.net.start(
                     self.enter() + self.service_argv(part), f"{self}-{part}", expect=None,
-                    env=self.clock_variables())
+                    env=self.clock.env)
             if part in ("seed", "daemon"):
                 wait_until(self.services[part].can_stop, 60, f"the {part} of {self} starts")
 
@@ -258,10 +255,8 @@ class Machine:
         self.boot()
 
     def set_clock(self, offset):
-        with open(self.directory / "clock", "r+b") as clock:
-            before, = struct.unpack("q", clock.read(8))
-            clock.seek(0)
-            clock.write(struct.pack("q", offset))
+        before = self.clock.date
+        self.clock.set(date=offset)
         if offset - before > MAX_AGE:
             daemon = self.services.get("daemon")
             is_running = daemon is not None and "T" not in procfs.states(daemon.pid)
@@ -301,7 +296,7 @@ class Machine:
         return Call(self, began, time.monotonic(), status, out, err.strip())
 
     def peer(self, *words, data=b"", user=AS_USER):
-        return self.call([*user, *self.argv("peer", *words)], data, self.clock_variables())
+        return self.call([*user, *self.argv("peer", *words)], data, self.clock.env)
 
     def deploy(self, *words):
         """Signs with a correct clock, as the manual requires."""

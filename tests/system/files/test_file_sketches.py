@@ -12,11 +12,11 @@ from pathlib import Path
 import client
 import pytest
 from file_fleet import PIECE, content_id, piece_list
+from file_source import File, Source, ask, send
+from file_versions import MB, limited_line, write
 from fixtures import preloaded
 from journal_host import overwrite
 from net import DEADLINE, wait_until
-from test_file_transfer import File, Source, ask, send
-from test_file_versions import MB, line, write  # noqa: F401
 from value_host import base64_of, single
 
 pytestmark = pytest.mark.sanitize
@@ -294,9 +294,15 @@ def test_a_slow_disk_shows_progress_and_holds_no_place_at_the_source(net, stops)
         assert source.sent < CHANGE
 
 
+@pytest.fixture
+def line(net):
+    with limited_line(net) as parts:
+        yield parts
+
+
 @pytest.mark.slow
 @pytest.mark.hosts
-def test_a_machine_that_missed_five_versions_of_a_folder_gets_the_changes(line):  # noqa: F811
+def test_a_machine_that_missed_five_versions_of_a_folder_gets_the_changes(line):
     """The thumbnails lie in the index, and the film is a part."""
     network, writer, far = line
     site, film = writer.directory / "site", os.urandom(2 * MB)

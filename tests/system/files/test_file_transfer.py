@@ -8,102 +8,11 @@ import time
 
 import client
 import pytest
-from file_fleet import PIECE, digest, piece_list
+from file_fleet import PIECE
+from file_source import File, Source, ask, half_fetched, send, stored
 from journal_host import overwrite
-from net import DEADLINE, PEER, holds, wait_until, within
-from value_host import ValueHost, pair, record, single, value_link, values_frame
-
-
-class File:
-    def __init__(self, size=4 * PIECE + 5):
-        self.size, self.data = size, os.urandom(size)
-        self.list = piece_list(self.data)
-        self.id = digest(self.list).hex()
-        self.key, self.ref = f"file~{self.id[:12]}", f"{size} {self.id}"
-
-    def record(self, writer="fake", deleted=False):
-        key = "$file:" + digest(self.key.encode(), 16).hex()
-        data = f" {self.key}" if deleted else f" {self.key} {self.ref}"
-        return record(key.encode(), data.encode(), 1 + deleted, writer=writer.encode())
-
-    def path(self, host, suffix=""):
-        return host.journal.parent / "files" / (self.id + suffix)
-
-    def arrives(self, host, seconds=DEADLINE):
-        wait_until(self.path(host).exists, seconds, "the file is whole")
-        assert self.path(host).read_bytes() == self.data
-
-    def plant(self, host):
-        """Leaves the content in the folder of a stopped daemon."""
-        self.path(host).parent.mkdir(mode=0o700, exist_ok=True)
-        self.path(host).write_bytes(self.data)
-
-    def put(self, host):
-        host.succeeds("put", self.key, "--file", "/dev/stdin", input=self.data)
-        return self
-
-    def state(self, host):
-        with client.Conn(host.listen) as conn:
-            return ask(conn, "Get File", file=self.ref, probe=True)["state"]
-
-
-def send(conn, kind, raw=b"", **fields):
-    conn.send_bytes(client.frame({"type": kind, **fields}) + raw)
-
-
-def ask(conn, kind, **fields):
-    send(conn, kind, **fields)
-    return conn.recv()
-
-
-def stored(host):
-    return {path.name for path in host.journal.parent.glob("files/*")}
-
-
-class Source:
-    """A mock that serves files, as a neighbor of `host` if that is given. It is silent once it
-    has sent `limit` bytes of content, and takes `delay` seconds to deny an unknown file."""
-
-    def __init__(self, net, host, *files, limit=float("inf"), delay=0):
-        self.files, self.limit, self.delay = {file.ref: file for file in files}, limit, delay
-        self.sent, self.asked, self.silent = 0, [], None
-        self.link = host and value_link(host)
-        self.fake = self.link.owner if host else net.fake()
-        self.otherwise, self.fake.answer = self.fake.answer, self.answer
-
-    def announce(self, *files, **how):
-        for at in range(0, len(files), 200):
-            self.link.send_bytes(values_frame(*(file.record(**how) for file in files[at:at + 200])))
-        self.link.ping()
-        return self
-
-    def answer(self, link, got):
-        if got.fields.get("files"):
-            send(link, "Liveliness Reply", nonce=got["nonce"], neighbors=4, files=True,
-                 **self.fake.who)
-        elif got.type == "Get File":
-            link.file = self.files.get(got["file"])
-            self.asked.append(got["file"])
-            time.sleep(0 if link.file else self.delay)
-            send(link, "File", state="whole" if link.file else "unknown")
-            if not link.file:
-                link.close()
-        elif got.type != "Get Part":
-            self.otherwise(link, got)
-        elif self.sent >= self.limit or link is self.silent:
-            self.silent = link
-        else:
-            data = link.file.list if "list" in got.fields else link.file.data
-            self.sent += got["length"] * (data is link.file.data)
-            send(link, "Part", data[got["offset"]:][:got["length"]], length=got["length"])
-
-
-def half_fetched(net, limit=8 * PIECE, **settings):
-    host, file = single(net, **settings), File(16 * PIECE)
-    source = Source(net, host, file, limit=limit).announce(file)
-    wait_until(lambda: source.silent)
-    host.wait_status(files_received_bytes=source.sent + len(file.list), files_missing=1)
-    return host, file, source
+from net import PEER, holds, wait_until, within
+from value_host import ValueHost, pair, single
 
 
 @pytest.mark.sanitize

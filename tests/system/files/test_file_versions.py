@@ -2,7 +2,6 @@
 
 import os
 import random
-import struct
 import subprocess
 import time
 
@@ -10,22 +9,16 @@ import client
 import pytest
 from build_helpers import CC
 from deadlines import run_into_deadline
-from file_fleet import PIECE, content_id, contents, digest
-from fixtures import preloaded
+from file_fleet import PIECE, content_id, contents
+from file_source import File, Source, ask, half_fetched, send, stored
+from file_versions import MB, limited_line, write
 from journal_host import overwrite
 from net import holds, wait_until
 from releases import only, released  # noqa: F401
-from routers import shops
-from test_file_transfer import File, Source, ask, half_fetched, send, stored
-from value_host import ValueHost, pair, record, single, values_frame
+from shifted_clock import ShiftedClock
+from value_host import ValueHost, pair, single, values_frame
 
-MB, DAY = 1_000_000, 86400
-
-
-def write(source, key, ref, version, **fields):
-    source.link.send_bytes(values_frame(record(
-        b"$file:" + digest(key.encode(), 16).hex().encode(), f" {key}{ref}".encode(), version),
-        **fields))
+DAY = 86400
 
 
 def replace_without_content(net, host, old, version=1 << 50):
@@ -110,22 +103,21 @@ def previous(host, file):
 
 @pytest.mark.sanitize
 def test_four_versions_stay_for_a_week_across_restarts(net):
-    host, clock = single(net), net.directory / "clock"
-    clock.write_bytes(bytes(24))
-    host.env.update(preloaded("clock_shim", net.directory), CLOCK_SHIM=str(clock))
+    host, clock = single(net), ShiftedClock(net.directory)
+    host.env.update(clock.env)
     host.restart()
     files = versions(host, 6)
     wait_only(host, files[1:])
-    overwrite(clock, 0, struct.pack("q", 6 * DAY))
+    clock.set(date=6 * DAY)
     host.restart()
     assert previous(host, files[0]) == files[-2].data
     last = File()
     last.key = files[0].key
     last.put(host)
     wait_only(host, [*files[2:], last])
-    overwrite(clock, 0, struct.pack("q", 7 * DAY + 60))
+    clock.set(date=7 * DAY + 60)
     wait_only(host, [files[-1], last])
-    overwrite(clock, 0, struct.pack("q", -365 * DAY))
+    clock.set(date=-365 * DAY)
     wait_only(host, [last])
     assert previous(host, last) == b""
     host.wait_status(files_bytes=last.size)
@@ -371,11 +363,8 @@ def test_an_answer_keeps_its_budget_and_is_a_stream_only_on_request(net, offer):
 
 @pytest.fixture
 def line(net):
-    """Yields the network, a writer, and a machine on a line of 40 Mbit/s."""
-    with shops(net, 0, 0) as (network, (writer, far, third), _):
-        third.down()
-        network.limit_line(far.number, "40mbit", "40mbit")
-        yield network, writer, far
+    with limited_line(net) as parts:
+        yield parts
 
 
 def cost(line, name, data):

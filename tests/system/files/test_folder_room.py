@@ -6,10 +6,9 @@ import time
 
 import pytest
 from file_fleet import put
+from file_source import File, Source, file_of, send, stored
 from folder_index import index_of, part_name
 from net import wait_until
-from test_file_batches import file_of
-from test_file_transfer import File, Source, send, stored
 from value_host import ValueHost, pair, single, values_frame
 
 PART = 10_000

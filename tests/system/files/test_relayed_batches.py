@@ -7,12 +7,11 @@ import os
 from pathlib import Path
 
 import pytest
+from file_source import File, publish
 from machine_helpers import machine
 from net import wait_until
 from relayed import start_seeds
 from routers import all_answer, shops
-from test_file_batches import publish
-from test_file_transfer import File
 from value_host import ValueHost
 
 pytestmark = pytest.mark.slow

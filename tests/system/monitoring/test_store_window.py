@@ -1,14 +1,13 @@
 """What a user learns about the longest absence, and about history that may be missing."""
 
-import struct
 import time
 from functools import partial
 
 from api_host import ApiHost
 from deadlines import run_briefly
-from fixtures import preloaded
 from journal_host import JournalHost, single
 from net import PEER, SLOW, freeze, wait_until
+from shifted_clock import ShiftedClock
 
 SMALL = {"gossip__store_messages": 100}
 
@@ -101,13 +100,11 @@ def test_receive_does_not_wait_long_for_a_frozen_daemon_to_name_its_neighbors(ne
 
 def test_the_note_ends_at_three_days_and_a_wrong_clock_does_not_end_it(net):
     def shift(wall_hours, boot_hours):
-        with open(clock, "r+b") as file:
-            file.write(struct.pack("qqq", wall_hours * 3600, 0, boot_hours * 3600))
-    clock = net.directory / "clock"
-    clock.write_bytes(bytes(24))
+        clock.set(date=wall_hours * 3600, uptime=boot_hours * 3600)
+    clock = ShiftedClock(net.directory)
     net.start_seeds(1)
     host = JournalHost(net, **SMALL)
-    host.env.update(preloaded("clock_shim", net.directory), CLOCK_SHIM=str(clock))
+    host.env.update(clock.env)
     host.up().send(range(60))
     shift(1000, 0)
     assert window(host) < 3600

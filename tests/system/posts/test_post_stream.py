@@ -4,17 +4,16 @@ import base64
 import errno
 import resource
 import signal
-import struct
 
 import noise
 import pytest
 import relayed
-from fixtures import preloaded
 from journal_host import bulk
 from machine_helpers import as_input, gather, machine, switch_off
 from net import wait_until
 from post_batches import MAY_WAIT, OLDEST, batch, collected, post_id
 from post_stream import FakeOffice, answer_until_ahead, open_stream, read_answer, read_batch, send
+from shifted_clock import ShiftedClock
 
 BACKLOG = bulk(400, 7000)
 CONFIRM = ["--confirm", "--wait=60"]
@@ -46,15 +45,9 @@ def post(shop, lines, *options):
 
 def movable_clock(host):
     """Returns a function that lets seconds pass for the host's next daemon."""
-    def skip(seconds):
-        passed, = struct.unpack("16xq", path.read_bytes())
-        with path.open("r+b") as file:
-            file.write(struct.pack("16xq", passed + seconds))
-
-    path = host.directory / "clock"
-    path.write_bytes(bytes(24))
-    host.env = {**preloaded("clock_shim", host.net.directory), "CLOCK_SHIM": str(path)}
-    return skip
+    clock = ShiftedClock(host.directory)
+    host.env = clock.env
+    return clock.skip
 
 
 # --- the collector ---

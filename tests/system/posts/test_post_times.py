@@ -7,7 +7,6 @@ import os
 import re
 import signal
 import socket
-import struct
 import termios
 import time
 from pathlib import Path
@@ -15,11 +14,11 @@ from subprocess import PIPE
 
 import procfs
 import pytest
-from fixtures import preloaded
 from journal_host import bulk, numbered
 from machine_helpers import as_input
 from net import PEER, freeze, wait_until
-from test_post_queues import WAIT, Shop
+from posting_shop import WAIT, Shop
+from shifted_clock import ShiftedClock
 
 POST = ("post", "log", "--machine=office", *WAIT)
 
@@ -146,12 +145,11 @@ def test_a_call_begins_after_the_last_post_even_after_a_restart(shop):
 
 
 def test_the_clocks_of_post_may_differ_from_those_of_the_daemon(net, shop):
-    offsets = net.directory / "offsets"
-    offsets.write_bytes(struct.pack("qqq", -10**9, 0, 86400))  # as in a time namespace
+    clock = ShiftedClock(net.directory)
+    clock.set(date=-10**9, uptime=86400)  # as in a time namespace
     shop.down()
     began = now_ms()
-    pipe = start_waiting(shop, env={**preloaded("clock_shim", net.directory),
-                                    "CLOCK_SHIM": str(offsets)})
+    pipe = start_waiting(shop, env=clock.env)
     print_apart(pipe, ["second"])
     time.sleep(0.5)
     printed, _ = print_apart(pipe, ["third"])

@@ -3,15 +3,14 @@
 import errno
 import re
 import socketserver
-import struct
 import tempfile
 import time
 
 import pytest
-from fixtures import preloaded
 from machine_helpers import as_input, gather, machine
 from net import PEER, wait_until
 from post_batches import OLDEST, answer, batch, collected, deliver, offer, post_id
+from shifted_clock import ShiftedClock
 from sinks import Recorder, rejected, retry_rejected, serving
 
 KEY = "queries__post/readings"
@@ -67,14 +66,9 @@ def follow_doctor(host):
 
 def shifted_clock(net, host):
     """Returns a function that puts the host's monotonic clock so many seconds ahead."""
-    def shift(seconds):
-        with clock.open("r+b", 0) as file:
-            file.write(struct.pack("3q", 0, 0, seconds))
-
-    clock = net.directory / "clock"
-    clock.write_bytes(bytes(24))
-    host.env = {**preloaded("clock_shim", net.directory), "CLOCK_SHIM": str(clock)}
-    return shift
+    clock = ShiftedClock(net.directory)
+    host.env = clock.env
+    return lambda seconds: clock.set(uptime=seconds)
 
 
 def await_gate(host, number):

@@ -2,14 +2,13 @@
 
 import json
 import re
-import struct
 
 import pytest
-from fixtures import preloaded
 from http_helpers import get
 from machine_helpers import as_input, gather, machine
 from net import free_port, wait_until
 from post_batches import OLDEST, deliver, post_id
+from shifted_clock import ShiftedClock
 
 QUEUE = "posts,log,office,queue.db"
 CHOOSY = "sh -c 'case $(cat) in *oops*) exit 65 ;; *down*) exit 75 ;; esac'"
@@ -132,25 +131,19 @@ def test_each_handler_counts_a_post_once_and_only_in_its_metrics(net):
 
 
 def test_the_age_is_that_of_the_first_waiting_post_also_with_a_wrong_date(net):
-    clock = net.directory / "clock"
-    clock.write_bytes(bytes(24))
-
-    def shift(date, monotonic):
-        with clock.open("r+b", 0) as file:
-            file.write(struct.pack("3q", date, 0, monotonic))
-
+    clock = ShiftedClock(net.directory)
     host = office(net, **{"queries__post/log": "sh handler"})
     (host.directory / "handler").write_text('[ -e ok ] && ! grep -q second')
-    host.env = {**preloaded("clock_shim", net.directory), "CLOCK_SHIM": str(clock)}
+    host.env = clock.env
     gather(net, host)
     post(host, "first")
-    shift(5000, 0)
+    clock.set(date=5000)
     post(host, "second")
     host.restart()
     assert 5000 <= samples(host, AGE)["log office"] < 5200
     (host.directory / "ok").touch()
     wait_until(lambda: samples(host, AGE)["log office"] < 200, 60)
-    shift(-90000, 300)
+    clock.set(date=-90000, uptime=300)
     assert 300 <= samples(host, AGE)["log office"] < 500
     (host.directory / "handler").write_text("cat")
     wait_until(lambda: samples(host, AGE) == {"log office": 0}, 90)

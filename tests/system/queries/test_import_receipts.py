@@ -7,7 +7,7 @@ import time
 import pytest
 from journal_host import JournalHost
 from net import wait_until
-from test_lost_answers import send
+from query_helpers import send
 from value_host import as_import, base64_of, record
 
 

@@ -11,6 +11,7 @@ import pytest
 from deadlines import run_into_deadline
 from journal_host import JournalHost, pair
 from net import BIN, SLOW, wait_until
+from query_helpers import send
 
 FLUSH = """
 import errno, seedpeer
@@ -21,10 +22,6 @@ with seedpeer.Peer() as peer:
     except OSError as error:
         print(errno.errorcode[error.errno], error)
 """
-
-
-def send(link, kind, **fields):
-    link.send_bytes(client.frame(json.dumps({"type": kind, **fields}).encode()))
 
 
 def member(net, answer):

@@ -1,13 +1,10 @@
 """Known machines: --all, --forget, and where the absent ones are shown."""
 
-import contextlib
 import json
-import os
 import re
 import shutil
 import signal
 import socket
-import tempfile
 from functools import partial
 from pathlib import Path
 
@@ -16,10 +13,9 @@ import pytest
 from api_host import ApiHost
 from deadlines import run_into_deadline
 from journal_host import JournalHost
-from local_host import KEY
-from machine_helpers import (AS_NOBODY, NOBODY, gather, is_listed, machine, needs_root, ping, rows,
-                             switch_off, verdicts)
-from net import PEER, SEED, wait_until
+from keyless_user import user_without_the_key
+from machine_helpers import gather, is_listed, machine, needs_root, ping, rows, switch_off, verdicts
+from net import SEED, wait_until
 
 
 def roll_call(host):
@@ -209,23 +205,6 @@ def test_http_shows_absent_machines(net):
                [("", "2"), ("_absent", "1")], 20)
     assert wait_until(lambda: json.loads(get("/map")).get("absent")) == listed[1:]
     assert a.status()["machines_absent"] == 1
-
-
-@contextlib.contextmanager
-def user_without_the_key(net):
-    """Sets up a keyed network. Yields run(host, option, ...) for a user of the daemons' group."""
-    with tempfile.TemporaryDirectory(dir="/tmp") as home:
-        os.chown(home, 0, NOBODY)
-        Path(home).chmod(0o2750)
-        net.set_up(1, control__directory=home, control__queries="group")
-        net.set_key(KEY)
-        program = shutil.copy(PEER, home)
-
-        def run(host, *options, **how):
-            config = shutil.copy(host.directory / "config.ini", home)
-            return net.run(*AS_NOBODY, program, "-c", config, *options, **how)
-        yield run
-        assert not net.close()  # a daemon would recreate its sockets during the removal
 
 
 @needs_root

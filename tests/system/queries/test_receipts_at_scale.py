@@ -11,10 +11,10 @@ from pathlib import Path
 import client
 import pytest
 from journal_host import numbered
+from keyless_user import user_without_the_key
 from machine_helpers import gather, machine, needs_root, ping, verdicts
 from net import free_port, ms, wait_until
-from test_machines import user_without_the_key
-from test_receipts import distant
+from round_trip import distant
 from value_host import ValueHost, as_import, record, value_link, values_frame
 
 

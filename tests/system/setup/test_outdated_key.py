@@ -8,7 +8,7 @@ import time
 import pytest
 from exclusion import Site, new_network_key
 from net import PEER, free_port, wait_until, within
-from test_setup import Machine, address, version_1
+from new_machine import Machine, address, version_1
 
 
 def join_file(key, *seeds):

@@ -1,6 +1,5 @@
 """--init and --join without services; test_setup_services.py covers those."""
 
-import hashlib
 import os
 import re
 import shlex
@@ -8,46 +7,12 @@ import socket
 from pathlib import Path
 
 import pytest
-from net import PEER, free_port, wait_until
+from net import PEER, wait_until
+from new_machine import HOST, Machine, address, version_1
 
 KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
-HOST = "127.0.0.1"
 SAMPLE = (Path(__file__).parents[3] / "config.ini").read_text().replace(
     "\nmessage_interval", "\n#message_interval") + "[control]\ndirectory = /run/seedpeer\n"
-
-
-def address():
-    return f"{HOST}:{free_port(HOST)}"
-
-
-def version_1(*lines):
-    """A join file as 0.3.0 writes it. Every later release must accept this."""
-    text = "".join(f"{line}\n" for line in ("seedpeer-join 1", *lines)).encode()
-    return text + f"check {hashlib.blake2b(text, digest_size=16).hexdigest()}\n".encode()
-
-
-class Machine:
-    def __init__(self, net, name):
-        self.net, self.home = net, net.directory / name
-        self.config, self.key, self.join = (self.home / f for f in ("config.ini", "key", "join"))
-
-    def run(self, *options, env=None, **how):
-        return self.net.run(PEER, "-c", self.config, "-l", address(), *options,
-                            env={"XDG_STATE_HOME": str(self.home), **(env or {})}, **how)
-
-    def set_up(self, *options, **how):
-        done = self.run(*options, **how)
-        assert done.returncode == 0, done.stderr
-        return done.stdout.decode()
-
-    def files(self):
-        return {path: path.read_bytes() for path in self.home.glob("*")}
-
-    def refuses(self, cause, *options, status=78, **how):
-        before = self.files()
-        done = self.run(*options, **how)
-        assert done.returncode == status and cause in done.stderr.decode(), done.stderr
-        assert self.files() == before
 
 
 @pytest.fixture

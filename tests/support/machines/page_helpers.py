@@ -1,0 +1,34 @@
+"""Helpers for the tests of the web page."""
+
+from net import free_port
+
+
+def with_page(net, port=None):
+    """The settings of a daemon with a page, and the page's address."""
+    at = f"127.0.0.1:{port or free_port('127.0.0.1')}"
+    return {"http.listen": at, "http.page": "talk"}, f"http://{at}/"
+
+
+def count(selector, n):
+    return f"all('{selector}').length === {n}"
+
+
+# The least contrast between any visible text and what is behind it.
+CONTRAST = """
+const light = color => {
+    const [r, g, b] = color.match(/[0-9.]+/g).slice(0, 3).map(c => c / 255)
+        .map(c => c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4);
+    return 0.2126 * r + 0.7152 * g + 0.0722 * b;
+};
+const behind = element => {
+    const color = getComputedStyle(element).backgroundColor;
+    return color !== "rgba(0, 0, 0, 0)" ? color : behind(element.parentElement);
+};
+const texts = all("h1, h2, p, li, button, td, th, small, time, .name")
+    .filter(e => e.textContent.trim() && e.getClientRects().length);
+return Math.min(...texts.map(e => {
+    const style = getComputedStyle(e);
+    const pair = [light(e.matches(".name") ? style.fill : style.color), light(behind(e))];
+    return (Math.max(...pair) + 0.05) / (Math.min(...pair) + 0.05);
+}));
+"""
