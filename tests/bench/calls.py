@@ -25,7 +25,7 @@ PAUSE_MS = 1100  # longer than a daemon keeps idle threads
 PAUSES = 3  # in a turn
 
 
-class Hosts(Daemons):
+class Callers(Daemons):
     def __init__(self, directory, base, given):
         super().__init__(directory, base, given.bin.resolve(), log_level="info", named=True)
         self.given = given
@@ -67,7 +67,7 @@ class Servers(Nats):
         return nats_program(self.given, self.base + host)
 
 
-class Stream(JetStream):
+class NumberedStream(JetStream):
     def __init__(self, directory, base, given):
         super().__init__(directory, base, given.yards)
         self.given = given
@@ -78,7 +78,7 @@ class Stream(JetStream):
 
 def start_clusters(stack, given, reference):
     given.out.mkdir(parents=True, exist_ok=True)
-    kinds = {"ours": Hosts}
+    kinds = {"ours": Callers}
     if NATS_SERVER and package_flags("libnats"):
         kinds["reference"] = reference
     clusters = {}
@@ -109,7 +109,7 @@ def after_pause(cluster, given, _):
 
 def from_python(cluster, given, count):
     """The reference remains a C program."""
-    if not isinstance(cluster, Hosts):
+    if not isinstance(cluster, Callers):
         return in_sequence(cluster, given, count)
     return nanoseconds(cluster, [*cluster.environment(), sys.executable, CLIENTS / "asker.py",
                                  "host0.ini", count // CALLS_SHARE]) / 1000
@@ -146,7 +146,7 @@ def numbered(given):
     """Returns the row, and the figures of all rounds."""
     require_disk(given.out)
     with contextlib.ExitStack() as stack:
-        clusters = start_clusters(stack, given, Stream)
+        clusters = start_clusters(stack, given, NumberedStream)
         results = alternate(messages, clusters, given)
         clusters["ours"].require_journals()
     return [row("numbered", "numbered messages in sequence / JetStream", "/s", results)], results

@@ -43,7 +43,7 @@ LOADS = (Load("idle"), Load("a put in 10 s", 10, values=True), Load("a message i
          Load("a message a second, store full", 1, full=True))
 
 
-class Chain(Upload):
+class CostChain(Upload):
     def __init__(self, directory: Path, hosts: namespaces.Hosts, programs: Path,
                  load: Load) -> None:
         prefixes = [hosts.prefix(i) if i < SERVERS else hosts.add_behind(i) for i in range(hosts.n)]
@@ -106,7 +106,8 @@ def measure(given: argparse.Namespace, load: Load) -> list[float]:
         meters = [partial(hosts.line_bytes, i) for i in range(SERVERS, hosts.n)]
         meters += [stack.enter_context(loop_device(directory / f"host{i}"))
                    for i in (hosts.n - 1, 0)]
-        chain = stack.enter_context(contextlib.closing(Chain(directory, hosts, given.bin, load)))
+        chain = CostChain(directory, hosts, given.bin, load)
+        stack.enter_context(contextlib.closing(chain))
         hosts.delay(ONE_WAY_MS, 0)
         chain.start()
         warm = time.monotonic() + warm_up

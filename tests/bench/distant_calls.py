@@ -20,7 +20,7 @@ ROUND_TRIP_MS, QUERIES = 150, 10
 SHOP, OFFICE = 0, 1
 
 
-class Chain(calls.Hosts):
+class DistantCallers(calls.Callers):
     def __init__(self, directory, hosts, given):
         super().__init__(directory, PORT, given)
         self.hosts, self.seeds = hosts, {"s0": f"{hosts.address(OFFICE)}:{PORT - 1}"}
@@ -83,7 +83,7 @@ def measure(system, given):
 
 def query(given):
     """Returns the rows, and their figures."""
-    systems = {"ours": Chain}
+    systems = {"ours": DistantCallers}
     if NATS_SERVER and package_flags("libnats"):
         systems["reference"] = Leaf
     if namespaces.why_not() or not os.access("/dev/net/tun", os.R_OK | os.W_OK):

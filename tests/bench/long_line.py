@@ -162,7 +162,7 @@ class Ours(Upload):
         return {**figures, "MB": (self.network.line_counters(FAR)[1] - before) / 1e6}
 
 
-class Rsync(Cluster):
+class FarRsync(Cluster):
     far, title = SHOP, "rsync"
 
     def __init__(self, directory: Path, hosts: namespaces.Hosts, _: Namespace) -> None:
@@ -220,8 +220,9 @@ class Mirror(Leaf):
 
 
 # Each job has a count, a title, our load, and the reference with its load.
-JOBS = ((100, "small files", Ours.files, Rsync, Rsync.fetch),
-        (200, "pictures in a folder", Ours.folder, Rsync, partial(Rsync.fetch, size=PICTURE_BYTES)),
+JOBS = ((100, "small files", Ours.files, FarRsync, FarRsync.fetch),
+        (200, "pictures in a folder", Ours.folder, FarRsync,
+         partial(FarRsync.fetch, size=PICTURE_BYTES)),
         (100_000, "missed messages", Ours.messages, Mirror, Mirror.fetch),
         (20_000, "values", Ours.values, Mirror, partial(Mirror.fetch, keyed=True)),
         (20_000, "owned values", partial(Ours.values, owned=True), None, None),
@@ -246,7 +247,8 @@ def long_line(given: Namespace) -> tuple[list[Row], dict]:
     if obstacle or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         return [Row("long-line", "long line", "", None, note=obstacle or "needs /dev/net/tun")], {}
     # In a user namespace, rsync cannot switch to its unprivileged user.
-    installed = {Rsync: shutil.which("rsync") and Path("/").owner() == "root", Mirror: NATS_SERVER}
+    installed = {FarRsync: shutil.which("rsync") and Path("/").owner() == "root",
+                 Mirror: NATS_SERVER}
     rows, results = [], {}
     for size, job, load, other, other_load in JOBS:
         count = size // QUICK_DIVISOR if given.quick else size

@@ -56,7 +56,7 @@ def reading(second: int) -> str:
             '"state":"charging"}')
 
 
-class Posts(Ours):
+class PostedReadings(Ours):
     title, folder, template = "default", f"host{FAR}", "{}\n"
     warm_seconds = 420  # a new daemon rotates its links, and logs every ping
     common_settings = sender_settings = ""
@@ -101,11 +101,11 @@ class Posts(Ours):
         return figures
 
 
-class Compressed(Posts):
+class Compressed(PostedReadings):
     title, sender_settings = "compressed", "[store]\ncompress = yes\n"
 
 
-class Metered(Posts):
+class Metered(PostedReadings):
     title, common_settings = "metered", METERED
     warm_seconds = 60  # leaves one period, with its renewal
 
@@ -114,7 +114,7 @@ class MeteredCompressed(Metered, Compressed):
     title = "metered, compressed"
 
 
-class Source(Mirror):
+class SourcedStream(Mirror):
     # The writer reads nothing, so it answers the server's pings in advance.
     title, folder, template = "NATS", f"store{SHOP}", f"PUB readings {SIZE}\r\n{{}}\r\nPONG\r\n"
     warm_seconds, started = 60, (OFFICE, SHOP)
@@ -156,11 +156,12 @@ class Source(Mirror):
         return {**figures, "MB": (self.hosts.line_bytes(SHOP) - before) / 1e6}
 
 
-DAILY = Posts, Metered, MeteredCompressed
+DAILY = PostedReadings, Metered, MeteredCompressed
 # By system, pause and figure.
-DAILY_BARS = {(Posts, 1, "line"): Bar("value", "<=", 65, 55),
-              (Posts, 1, "disk"): Bar("value", "<=", 2000, 1200)}
-BACKLOG_BARS = {Posts: Bar("ratio", "<=", 1.0, 0.8), Compressed: Bar("ratio", "<=", 0.6, 0.3)}
+DAILY_BARS = {(PostedReadings, 1, "line"): Bar("value", "<=", 65, 55),
+              (PostedReadings, 1, "disk"): Bar("value", "<=", 2000, 1200)}
+BACKLOG_BARS = {PostedReadings: Bar("ratio", "<=", 1.0, 0.8),
+                Compressed: Bar("ratio", "<=", 0.6, 0.3)}
 
 
 def daily_cost(system: type, pause: int, given: Namespace) -> Figures:
@@ -204,17 +205,17 @@ def posts(given: Namespace) -> tuple[list[Row], dict]:
         return Row("posts", beside_nats(f"a post every {pause} s, {system.title}: {name}"),
                    "MB/day", None, bar=DAILY_BARS.get((system, pause, name)),
                    values=[costs[system, pause][name]],
-                   references=[costs[Source, pause][name]] if NATS_SERVER else [])
+                   references=[costs[SourcedStream, pause][name]] if NATS_SERVER else [])
 
     if reason := obstacle("/dev/net/tun", "/dev/loop-control"):
         return [Row("posts", "posts", "", None, note=reason)], {}
     pauses = PAUSES[:1] if given.quick else PAUSES
-    systems = [*DAILY, Source] if NATS_SERVER else DAILY
+    systems = [*DAILY, SourcedStream] if NATS_SERVER else DAILY
     cases = [(system, pause) for system in systems for pause in pauses]
     with ThreadPoolExecutor(len(cases)) as pool:
         costs = dict(zip(cases, pool.map(lambda case: daily_cost(*case, given), cases)))
     rows = [row(system, pause, "line") for system in DAILY for pause in pauses]
-    rows += [row(Posts, pause, "disk") for pause in pauses]
+    rows += [row(PostedReadings, pause, "disk") for pause in pauses]
     return rows, {f"{system.title}, {pause} s": cost for (system, pause), cost in costs.items()}
 
 
@@ -223,12 +224,12 @@ def backlog(given: Namespace) -> tuple[list[Row], dict]:
     if reason := obstacle("/dev/net/tun"):
         return [Row("post-backlog", "waiting posts", "", None, note=reason)], {}
     count = BACKLOG // long_line.QUICK_DIVISOR if given.quick else BACKLOG
-    systems = [*BACKLOG_BARS, Source] if NATS_SERVER else [*BACKLOG_BARS]
+    systems = [*BACKLOG_BARS, SourcedStream] if NATS_SERVER else [*BACKLOG_BARS]
     results: dict[str, list[Figures]] = {system.title: [] for system in systems}
     for system in systems * given.rounds:
         results[system.title].append(long_line.measure(system, system.send_backlog, count, given))
     return [Row("post-backlog", beside_nats(f"{count:,} waiting posts, {system.title}"), unit, None,
                 bar=bar if unit == "s" and NATS_SERVER else None,
                 values=[one[unit] for one in results[system.title]],
-                references=[one[unit] for one in results.get(Source.title, [])])
+                references=[one[unit] for one in results.get(SourcedStream.title, [])])
             for system, bar in BACKLOG_BARS.items() for unit in ("s", "MB")], results

@@ -19,7 +19,7 @@ from rows import Bar, Row
 SERVERS, PER_SHOP = 3, 3
 
 
-class Machines:
+class NumberedHosts:
     """Numbers the servers, and then the machines behind the other hosts."""
 
     def __init__(self, hosts):
@@ -97,7 +97,7 @@ def measure(system, given):
     files = ("small", 0, 4_000_000), ("report", SERVERS, 250_000), ("large", 0, 30_000_000)
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, \
             namespaces.Hosts(SERVERS + count) as hosts, \
-            contextlib.closing(system(Path(directory), Machines(hosts))) as cluster:
+            contextlib.closing(system(Path(directory), NumberedHosts(hosts))) as cluster:
         cluster.start()
         return {name: transfer(cluster, hosts, name, writer, size // divisor)
                 for name, writer, size in files}

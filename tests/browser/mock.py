@@ -22,7 +22,7 @@ POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; connect-src 
 START = 1764000000000
 
 
-class Network:
+class MockNetwork:
     """Peers in a random graph, seeds that list them, and the messages."""
 
     def __init__(self, peers, links=2, seeds=3):
@@ -138,7 +138,7 @@ class Mock:
     def __init__(self, peers, port=0):
         self.server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
         self.server.daemon_threads = True
-        self.server.network = self.network = Network(peers)
+        self.server.network = self.network = MockNetwork(peers)
         self.server.paths = self.paths = []
         self.port = self.server.server_port
         self.url = f"http://127.0.0.1:{self.port}/"

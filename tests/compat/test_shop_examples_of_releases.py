@@ -12,7 +12,7 @@ pytestmark = [since("0.10.0"), pytest.mark.usefixtures("seedpeer")]
 def test_they_are_replaced_one_by_one_and_back(net, released, tmp_path):
     old, new = released / "docs/examples", chain.EXAMPLES
     with chain.programs_end(net):
-        shop = chain.Shop(net, old, old)
+        shop = chain.TillAndOffice(net, old, old)
         shop.sell()
         for step, (till, office) in enumerate([(new, old), (new, new), (old, new), (old, old)], 1):
             shop.till.kill()

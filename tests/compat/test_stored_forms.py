@@ -7,7 +7,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from deploy_fleet import DEPLOY, Fleet
+from deploy_fleet import DEPLOY, DeployFleet
 from deploy_operator import signal_family
 from deploy_reboots import Systemd
 from deploy_solo import Release, Solo, entry, folder
@@ -64,7 +64,7 @@ def test_a_rewritten_target_keeps_its_meaning_and_its_hash(net, released):
 @since("0.7.0")
 def test_the_progress_of_a_released_agent_extends_the_wait(net, released):
     slow = {"store__keep_files": "none", "store__files_rate": "256K"}
-    fleet = Fleet(net, "a", "b", settings={"b": slow})
+    fleet = DeployFleet(net, "a", "b", settings={"b": slow})
     switch_agent(fleet.hosts[1], released / "bin/deploy")
     source = fleet.work / "large"
     source.write_bytes(os.urandom(int(5e6 * SLOW)))  # twice the wait, at that rate

@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from agent_fleet import Fleet, namespaces
+from agent_fleet import AgentFleet, namespaces
 from bad_days_fleet import SEEDS
 from deploy_fleet import Outcome
 from net import SLOW
@@ -25,7 +25,7 @@ PERIOD = 60  # of the idle traffic: one renewal of each registration, and one po
 def boot(net, network, count=MACHINES):
     """Each shop has its own router, whose line therefore carries only that shop's bytes."""
     network.put_in_cloud(range(SEEDS))
-    fleet = Fleet(net, network, range(SEEDS, count))
+    fleet = AgentFleet(net, network, range(SEEDS, count))
     for shop in fleet.shops:
         shop.put_behind_router()
     (net.directory / "files").mkdir(0o755)

@@ -20,7 +20,7 @@ CALLS, SENDERS, RESTARTS = 200, 4, 20
 LATE_SECONDS = 1  # the manual's limit for a call's end after its timeout
 
 
-class Crowd:
+class CallCrowd:
     def __init__(self, peer, chance):
         self.peer, self.chance, self.running = peer, chance, True
         self.serial = itertools.count()
@@ -133,7 +133,7 @@ async def endure(seedpeer, shop, office, chance, end_daemon):
     async with await open_at(office) as reader, await open_at(shop, receive=False) as peer:
         await reader.serve("echo")
         recorder = asyncio.ensure_future(record(reader, messages, queries))
-        crowd = Crowd(peer, chance)
+        crowd = CallCrowd(peer, chance)
         crowd.sent = await peer.publish("first")
         workers = asyncio.gather(*(crowd.work() for _ in range(CALLS)),
                                  *(crowd.sell(f"till{i}") for i in range(SENDERS)))

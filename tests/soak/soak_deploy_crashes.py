@@ -5,7 +5,7 @@ systems, which keep only what has reached their devices.
 """
 
 import pytest
-from deploy_crashes import SHAPES, STORIES, Rehearsal, real_disks
+from deploy_crashes import SHAPES, STORIES, PushRehearsal, real_disks
 from deploy_reboots import RebootRehearsal
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("story", STORIES),
@@ -19,7 +19,7 @@ def sweep(rehearsal):
 
 
 def test_kills_and_disk_faults(net, story, shape, figures):
-    rehearsal = Rehearsal(net, story, shape)
+    rehearsal = PushRehearsal(net, story, shape)
     figures(f"kills, {story} of a {shape}: {sweep(rehearsal)}")
     for at, (call, *_) in enumerate(rehearsal.calls, 1):
         rehearsal.fail("error", at)
@@ -31,7 +31,7 @@ def test_kills_and_disk_faults(net, story, shape, figures):
 def test_power_losses(net, story, shape, overlay, figures):
     kind = "overlay" if overlay else {"update": "btrfs", "failure": "xfs"}.get(story, "ext4")
     with real_disks(net, kind) as disks:
-        counts = sweep(Rehearsal(net, story, shape, disks))
+        counts = sweep(PushRehearsal(net, story, shape, disks))
     figures(f"power losses, {story} of a {shape} on {kind}: {counts}")
 
 

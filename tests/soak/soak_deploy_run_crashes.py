@@ -4,7 +4,7 @@ Run by `scripts/soak.sh deploy`. The tests wait most of the time, so many can ru
 """
 
 import pytest
-from deploy_run_crashes import VICTIMS, Rehearsal
+from deploy_run_crashes import VICTIMS, RunRehearsal
 
 PARTS = 4  # of each sweep, so that no test reaches its time limit
 # Each process makes more calls than this in any run.
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.hosts, pytest.mark.parametrize("part
 
 
 def sweep(net, victim, part, late, installing=False):
-    rehearsal = Rehearsal(net, installing=installing)
+    rehearsal = RunRehearsal(net, installing=installing)
     rehearsal.sweep(victim, part + 1, PARTS, late)
     summary = rehearsal.conclude()
     assert sum(rehearsal.kills.values()) >= MIN_STEPS[victim] // PARTS, summary

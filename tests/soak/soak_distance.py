@@ -31,7 +31,7 @@ with seedpeer.Peer() as peer:
 """
 
 
-class Site:
+class DistantSite:
     def __init__(self, net, network):
         self.machines = bad_days_fleet.create(net, network, NAMES)
         self.alpha, self.shop = self.machines[0], self.machines[-1]
@@ -156,7 +156,7 @@ def run_and_check(site):
 @pytest.mark.parametrize("line", ["lossy", "tcp_proxy"])
 def test_no_false_status_or_warning(net, report, line, round_trip_ms, commands):
     with bad_days_fleet.network(net, NAMES) as network:
-        site = Site(net, network)
+        site = DistantSite(net, network)
         site.start(round_trip_ms, line)
         if commands in (push, run_and_check):
             start_agents(site)

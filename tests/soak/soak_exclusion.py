@@ -4,14 +4,14 @@ import signal
 
 import pytest
 from deploy_operator import signal_family
-from exclusion import Site
+from exclusion import ExclusionSite
 from net import ms
 
 pytestmark = pytest.mark.slow
 
 
 def test_a_machine_finds_the_notice_after_the_name_of_the_seed_has_moved(net, names):
-    site = Site(net, "alpha", "beta", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "beta", "shop", start=False)
     alpha, beta, shop = site.hosts
     moved = site.work / "moved"
     net.config.write_text(net.config.read_text().replace(net.host, "moving.test"))
@@ -35,7 +35,7 @@ def test_a_machine_finds_the_notice_after_the_name_of_the_seed_has_moved(net, na
 
 
 def test_wrong_clocks_do_not_hold_up_a_notice(net, clock):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
     clock(400 * 86400)
     site.rekey(env=clock.env).expect("0 applied applied")

@@ -8,8 +8,8 @@ import contextlib
 
 import pytest
 import real_disk
-from exclusion import Site
-from exclusion_crashes import STORIES, Rehearsal
+from exclusion import ExclusionSite
+from exclusion_crashes import STORIES, ExclusionRehearsal
 
 pytestmark = pytest.mark.slow
 
@@ -32,16 +32,16 @@ def sweep(rehearsal, fault):
 @pytest.mark.parametrize("story", STORIES)
 @pytest.mark.parametrize("fault", ["kill", "power", "error"])
 def test_a_fault_at_every_call(net, story, fault, figures):
-    figures(f"{story}, {fault}: {sweep(Rehearsal(net, story), fault)}")
+    figures(f"{story}, {fault}: {sweep(ExclusionRehearsal(net, story), fault)}")
 
 
 @pytest.mark.parametrize("story", STORIES)
 def test_a_power_loss_of_a_real_disk_at_every_call(disk, net, story, figures):
-    figures(f"{story}, power on ext4: {sweep(Rehearsal(net, story, disk), 'power')}")
+    figures(f"{story}, power on ext4: {sweep(ExclusionRehearsal(net, story, disk), 'power')}")
 
 
 def test_a_real_disk_is_full(disk, net):
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     for host in site.hosts:
         host.move_to(disk.path)
     site.boot()
@@ -54,7 +54,7 @@ def test_a_real_disk_is_full(disk, net):
 
 
 def test_the_real_disk_of_another_machine_is_full(disk, net):
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     shop = site.hosts[1]
     shop.move_to(disk.path)
     site.boot()

@@ -19,7 +19,7 @@ from pathlib import Path
 import hosts
 import procfs
 import pytest
-from agent_fleet import Fleet, cpu_seconds, namespaces, seconds_until
+from agent_fleet import AgentFleet, cpu_seconds, namespaces, seconds_until
 from bad_days_fleet import NAMES, SEEDS
 from local_host import KEY
 from net import BIN, SLOW, wait_until
@@ -127,7 +127,7 @@ def test_100_machines_under_traffic(net, report, released, mixed, nat):  # noqa:
     with namespaces(net, places[-1] + 1) as network:
         if nat:
             network.put_in_cloud(range(SEEDS))
-        fleet = Fleet(net, network, places)
+        fleet = AgentFleet(net, network, places)
         for shop in fleet.shops * nat:
             shop.put_behind_router()
         for machine in fleet.machines[1::2] * mixed:
@@ -203,7 +203,7 @@ def test_a_notice_crosses_a_full_slow_line(net, report, known):
     limit = 300 + known // 3  # each of the three seeds sends it
     signal.alarm(int((limit + 300) * SLOW))
     with namespaces(net, SEEDS + 2) as network:
-        fleet = Fleet(net, network, [SEEDS, SEEDS + 1])
+        fleet = AgentFleet(net, network, [SEEDS, SEEDS + 1])
         edge, lost = fleet.shops
         fleet.boot()
         fleet.invent(known - len(fleet.machines))
@@ -226,7 +226,7 @@ def test_a_notice_crosses_a_full_slow_line(net, report, known):
 def test_refresh_on_a_full_slow_line(net, report, known):
     """It may give up after 10 s. The agent then fetches the notice."""
     with namespaces(net, SEEDS + 2) as network:
-        fleet = Fleet(net, network, [SEEDS, SEEDS + 1])
+        fleet = AgentFleet(net, network, [SEEDS, SEEDS + 1])
         edge, lost = fleet.shops
         fleet.boot()
         fleet.invent(known - len(fleet.machines))
@@ -323,7 +323,7 @@ def test_polling_costs_at_most_3_megabytes_a_day(net, report):
     with namespaces(net, SEEDS + 4) as network, contextlib.ExitStack() as cleanup:
         cleanup.enter_context(name_server(network))
         add_ipv6(network)
-        fleet = Fleet(net, network, range(SEEDS, network.n))
+        fleet = AgentFleet(net, network, range(SEEDS, network.n))
         for shop in fleet.shops:
             shop.configure({"seed.period": "1s"})
         for machine, seeds in zip(fleet.machines, SEEDS * [NAMES[:SEEDS]] + 2 * [*kinds.values()]):
@@ -361,7 +361,7 @@ def private_kib(process):
 @pytest.mark.parametrize("old", [True, False], ids=["released", "this"])
 def test_an_idle_agent(net, report, released, old):  # noqa: F811
     with namespaces(net, SEEDS + 2) as network:
-        fleet = Fleet(net, network, [SEEDS, SEEDS + 1])
+        fleet = AgentFleet(net, network, [SEEDS, SEEDS + 1])
         for machine in fleet.machines:
             machine.programs = released / "bin" if old else BIN
             machine.program = str(machine.programs / "peer")

@@ -70,7 +70,7 @@ def cut_power(host):
     device.mount()
 
 
-class Trial:
+class FolderTrial:
     def __init__(self, net, cleanup):
         self.writer = ValueHost(net, name="writer", peer__name="writer")
         self.receiver = real_disk.DiskHost(
@@ -149,7 +149,7 @@ def test_every_sample_is_a_whole_version(net, figures):
     chance = random.Random(seed)
     net.start_seeds(1)
     with contextlib.ExitStack() as cleanup, contextlib.closing(net), ThreadPoolExecutor() as pool:
-        trial = Trial(net, cleanup)
+        trial = FolderTrial(net, cleanup)
         trial.writer.up()
         trial.receiver.up()
         for i in range(40):

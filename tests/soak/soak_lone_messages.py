@@ -8,7 +8,7 @@ import time
 import pytest
 from journal_host import JournalHost, numbered
 from local_host import KEY
-from lone_messages import Publisher, Reader
+from lone_messages import LonePublisher, LoneReader
 from net import BIN, wait_until
 from releases import NEW, OLD, only, released  # noqa: F401
 
@@ -24,8 +24,8 @@ def test_kills_among_lone_messages(net, figures, released, library, daemon):  # 
     net.set_key(KEY)
     net.start_seeds(1)
     other, host = JournalHost(net, "other").up(), JournalHost(net).up(program=program)
-    readers = Reader(host), Reader(other)
-    publisher = Publisher(host, library=directories[library] / "lib")
+    readers = LoneReader(host), LoneReader(other)
+    publisher = LonePublisher(host, library=directories[library] / "lib")
     publisher.begin("trickle", 10**9)
 
     def publishes():

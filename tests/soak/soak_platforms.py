@@ -53,7 +53,7 @@ def launcher(net, arch, name):
     return str(path)
 
 
-class Machine(JournalHost):
+class PlatformHost(JournalHost):
     """Its daemon and its commands are one program."""
     program = PEER
 
@@ -77,7 +77,7 @@ def test_three_architectures_form_one_network(net):
         seed = net.start([program, "-c", str(net.config), *net.options({}), name], name)
         seed.address = address
         net.wait_answer(seed)
-    hosts = {name: machine(net, name, Machine) for name in ("amd64", *QEMU)}
+    hosts = {name: machine(net, name, PlatformHost) for name in ("amd64", *QEMU)}
     for arch in QEMU:
         hosts[arch].program = launcher(net, arch, "peer")
     gather(net, *hosts.values())

@@ -48,7 +48,7 @@ def read_posts(path, may_be_torn=False):
     return list(map(json.loads, lines))
 
 
-class Writer:
+class PostWriter:
     """Posts numbered lines to one queue, and records what each exit status has promised."""
 
     def __init__(self, host, name, seed):
@@ -121,7 +121,7 @@ class Writer:
         return {"posts": len(first), "behind after_gap": len(missing)}
 
 
-class Fleet:
+class PostingFleet:
     def __init__(self, net, network, cleanup, chance):
         def machine(name, far=False, **settings):
             host = real_disk.DiskHost(net, "ext4", cleanup, name=name, peer__name=name, **settings)
@@ -149,7 +149,7 @@ class Fleet:
             host.up()
         for host in office, *self.senders:
             host.wait_status(machines=1 + len(self.senders))
-        self.writers = [Writer(host, name, chance.random())
+        self.writers = [PostWriter(host, name, chance.random())
                         for host in self.senders for name in self.files]
 
     def in_the_file(self):
@@ -308,7 +308,7 @@ def test_no_queued_post_is_lost(long_line, net, report):
     seed, stop = int(os.environ.get("SEED", random.randrange(10**6))), threading.Event()
     print(f"SEED={seed}")
     with contextlib.ExitStack() as cleanup, contextlib.closing(net):
-        fleet = Fleet(net, long_line, cleanup, random.Random(seed))
+        fleet = PostingFleet(net, long_line, cleanup, random.Random(seed))
         with ThreadPoolExecutor(len(fleet.writers)) as pool:
             tasks = [pool.submit(writer.write_until, stop) for writer in fleet.writers]
             try:
@@ -329,7 +329,7 @@ def test_a_handler_that_hangs_forever_is_ended_after_five_minutes(net, report):
     office.configure({"queries.post/program": "/bin/sh handler"})
     office.up()
     shop.up().wait_status(machines=2)
-    writer, began = Writer(shop, "program", 0), time.monotonic()
+    writer, began = PostWriter(shop, "program", 0), time.monotonic()
     assert writer.post(100, "--confirm", "--wait=450") == 0
     seconds = time.monotonic() - began
     writer.check(read_posts(office.directory / "handled"))

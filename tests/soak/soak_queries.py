@@ -52,7 +52,7 @@ def test_100_members(net, figures):
 def test_a_question_that_a_cut_delays_never_runs(net):
     port, healed = free_port(net.host), threading.Event()
 
-    class Wire(socketserver.BaseRequestHandler):
+    class CutWire(socketserver.BaseRequestHandler):
         def handle(self):
             with contextlib.suppress(OSError), socket.create_connection((net.host, port)) as far:
                 other = {far: self.request, self.request: far}
@@ -62,7 +62,7 @@ def test_a_question_that_a_cut_delays_never_runs(net):
                     other[source].sendall(data)
 
     start(net, keyed=False)
-    with socketserver.ThreadingTCPServer((net.host, 0), Wire) as wire:
+    with socketserver.ThreadingTCPServer((net.host, 0), CutWire) as wire:
         wire.daemon_threads = True
         threading.Thread(target=wire.serve_forever, daemon=True).start()
         address = "{}:{}".format(*wire.server_address)

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 SYNC_MS = 3  # as on a real disk, so that a till spends most of its time in a call
 
 
-class Shop:
+class NumberingShop:
     def __init__(self, host, chance):
         self.host, self.chance = host, chance
         self.log = host.journal.with_name("sender-till.log")
@@ -81,7 +81,7 @@ def test_no_sale_is_lost(net, figures, sync, online, kills, losses, seed):
     faults = chance.choices(["till", "daemon", "both"], k=kills) + ["power"] * losses
     chance.shuffle(faults)
     with host.disk("volatile"), host.disk("slow", SYNC_MS):
-        shop = Shop(host, chance)
+        shop = NumberingShop(host, chance)
         for fault in faults:
             shop.suffer(fault)
         shop.close()

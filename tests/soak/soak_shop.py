@@ -25,7 +25,7 @@ db.executescript("BEGIN; SELECT count(*) FROM sales")
 time.sleep(float(sys.argv[2]))"""
 
 
-class Chain:
+class TillChain:
     """The office runs on the first server, and a till behind each router."""
 
     def __init__(self, network, servers, hosts):
@@ -54,14 +54,14 @@ class Chain:
 @contextlib.contextmanager
 def open_chain(net, count):
     with shops(net, count, 1) as parts, chain.programs_end(net):
-        yield Chain(*parts)
+        yield TillChain(*parts)
 
 
 def database(host):
     return host.directory / "till.db"
 
 
-class Faults:
+class TillFaults:
     """Each method is a fault. `owed` has the sales that must end up at the office."""
 
     def __init__(self, shops_, chance):
@@ -169,7 +169,7 @@ def test_each_sale_arrives_once_under_faults(net, figures):
     end, count = time.monotonic() + 60 * float(os.environ.get("MINUTES", 10)), 0
     signal.alarm(int(end - time.monotonic()) + 600)  # replaces the time limit of slow tests
     with open_chain(net, 4) as shops_:
-        faults = Faults(shops_, random.Random(seed))
+        faults = TillFaults(shops_, random.Random(seed))
         for host in shops_.hosts:
             shops_.start(host)
         for host in shops_.hosts:

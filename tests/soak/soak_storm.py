@@ -23,8 +23,8 @@ import real_disk
 import storm_idle
 import storm_work
 from net import Patience
-from storm_faults import Faults
-from storm_fleet import Fleet
+from storm_faults import StormFaults
+from storm_fleet import StormFleet
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts, pytest.mark.root]
 SEEDS = list(map(int, os.environ.get("SEEDS", "").split())) or list(range(1, 11))
@@ -46,7 +46,7 @@ class Storm:
                      storm_work.Values(fleet), storm_work.Files(fleet),
                      storm_work.Folders(fleet, chance.choice(fleet.machines)),
                      storm_work.Deployments(fleet)]
-        self.faults = Faults(fleet, posts, self.messages)
+        self.faults = StormFaults(fleet, posts, self.messages)
 
     def use(self, work, machine, pause, chance):
         while not self.calm.wait(chance.uniform(0, 2 * pause)):
@@ -154,7 +154,7 @@ def test_the_fleet_returns_to_rest(seed, tmp_path, report):
     signal.alarm(1800 * (ROUNDS + 1))  # replaces the time limit of slow tests
     print(f"see {tmp_path}/story")
     with contextlib.ExitStack() as cleanup:
-        fleet = Fleet(tmp_path, cleanup)
+        fleet = StormFleet(tmp_path, cleanup)
         storm = Storm(fleet, random.Random(seed))
         storm.warm_up()
         rest, seconds = storm_idle.Rest(fleet), []

@@ -35,7 +35,7 @@ class Client:
         return p.popen.returncode == 0
 
 
-class Publisher:
+class SendLoop:
     """Runs --send for the lines that have gathered. Status 0 acknowledges them."""
 
     def __init__(self, world, place):
@@ -74,7 +74,7 @@ class Publisher:
             self.client.process.kill()
 
 
-class Reader:
+class ReceiveLoop:
     """A --receive, or with `resumes` a series of them with one checkpoint."""
 
     def __init__(self, world, place, resumes=False):

@@ -4,7 +4,7 @@ A message that a daemon has acknowledged survives the restart of any or all proc
 reaches every consumer once. So does any other message of a client that one reader has printed.
 """
 
-from clients import Reader
+from clients import ReceiveLoop
 from faults import Faults
 from judge import Judge
 
@@ -62,7 +62,7 @@ class DurabilityJudge(Judge):
             world.start_seed(place)
         for place in world.places:
             world.start_peer(place)
-        world.readers.append(Reader(world, world.places[-1]))
+        world.readers.append(ReceiveLoop(world, world.places[-1]))
         world.readers[-1].name = "a new reader after the restart of all"
         self.base = {}  # the new reader costs threads and descriptors
         self.settle()

@@ -4,7 +4,7 @@ import itertools
 
 import client
 import noise
-from clients import HOOK, Hook, Publisher, Reader
+from clients import HOOK, Hook, ReceiveLoop, SendLoop
 from net import PEER
 from old_messages import fill_stores
 from world import Daemon, World, text
@@ -19,7 +19,7 @@ class Machines(World):
         self.slow = options.slow
         self.client_numbers = itertools.count()
         self.acknowledged = set()
-        self.senders = [Publisher(self, p) for p in self.places if p.sends]
+        self.senders = [SendLoop(self, p) for p in self.places if p.sends]
         self.readers, self.resuming = [], []
         # A process for each message is expensive, so only three machines have a hook.
         self.hooks = {p: Hook(self, p) for p in self.places[:1] + self.places[-2:]}
@@ -50,8 +50,8 @@ class Machines(World):
 
     def start_readers(self):
         for place in self.places:
-            self.resuming.append(Reader(self, place, resumes=True))
-            self.readers.append(Reader(self, place))
+            self.resuming.append(ReceiveLoop(self, place, resumes=True))
+            self.readers.append(ReceiveLoop(self, place))
 
     def publishers(self):
         return self.senders

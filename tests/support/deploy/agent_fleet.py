@@ -11,13 +11,13 @@ import time
 import hosts
 import procfs
 import pytest
-from bad_days_fleet import NAMES, SEEDS, Machine
+from bad_days_fleet import NAMES, SEEDS, HookedHost
 from deploy_fleet import DEPLOY, Outcome
 from local_host import KEY, LocalHost
 from net import BIN, PEER, SLOW, wait_until
 
 
-class AgentMachine(Machine):
+class AgentMachine(HookedHost):
     """Has its own key file, an agent, and no hooks."""
 
     programs = BIN
@@ -58,7 +58,7 @@ class AgentMachine(Machine):
         return (self.directory / name).stat().st_mtime
 
 
-class Fleet:
+class AgentFleet:
     """Three servers with seeds, and a machine for each further entry of `places`."""
 
     def __init__(self, net, network, places):

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 import real_disk
-from deploy_fleet import Fleet
+from deploy_fleet import DeployFleet
 from fixtures import preloaded
 from hosts import run
 from net import wait_until
@@ -115,10 +115,10 @@ def assert_durable_order(calls):
     assert not renamed
 
 
-class Rehearsal:
+class PushRehearsal:
     def __init__(self, net, story, shape, disks=()):
         """disks: two of real_disk.Disk, for the path and the state. A kill is then a power loss."""
-        fleet = Fleet(net, "a")
+        fleet = DeployFleet(net, "a")
         self.host, self.disks, self.names = fleet.first, disks, SHAPES[shape]
         self.before, self.pushed = STORIES[story]
         self.wanted = self.before if self.pushed == "bad" else self.pushed

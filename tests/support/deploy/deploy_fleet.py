@@ -86,7 +86,7 @@ class DeployHost(JournalHost):
         return json.loads(text.partition("\n")[2])
 
 
-class Fleet:
+class DeployFleet:
     def __init__(self, net, *names, settings=None):
         """settings: for each name, keywords such as peer__tags. Commands run on the first."""
         self.net, self.root, self.work = net, net.directory / "root", net.directory / "work"

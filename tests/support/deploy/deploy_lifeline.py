@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hosts
 import pytest
-from bad_days_fleet import NAMES, Machine, wait_linked
+from bad_days_fleet import NAMES, HookedHost, wait_linked
 from deploy_fleet import DEPLOY, Outcome
 from local_host import KEY
 from machine_helpers import rows
@@ -24,7 +24,7 @@ def firewall(hook):
             f"{hook[0]}ifname wire tcp flags & (syn | ack) == syn reject with tcp reset; }}; }}\n")
 
 
-class Site:
+class LifelineSite:
     def __init__(self, net, seeds, agents=False, seed_program=SEED):
         self.net, self.seeds, self.agents, self.seed_program = net, seeds, agents, seed_program
         self.root, self.key = net.directory / "root", net.directory / "ann"
@@ -50,7 +50,7 @@ class Site:
         net.config.write_text("[seeds]\n" + "".join(
             f"{name} = {address}\n" for name, address in zip(NAMES, net.seeds)))
         net.set_key(KEY)
-        self.machines = [Machine(net, self.hosts, i, NAMES[i]) for i in range(3)]
+        self.machines = [HookedHost(net, self.hosts, i, NAMES[i]) for i in range(3)]
         self.machines[2].put_behind_router()
         self.machines[2].configure({"store.use_relay": "yes"})
         self.start()
@@ -97,7 +97,7 @@ def push_while_seeds_restart(net, seeds, pushes):
     """Kills a seed while every machine is in `reload`, and starts it up to a second later."""
     hold = net.directory / "hold"
     steps = f"reload = while [ -e {hold} ]; do sleep 0.02; done\n"
-    with Site(net, seeds, agents=True) as site, ThreadPoolExecutor() as pool:
+    with LifelineSite(net, seeds, agents=True) as site, ThreadPoolExecutor() as pool:
         for i in range(pushes):
             hold.touch()
             push = pool.submit(site.push, steps, str(i), "--at-once", "--all")

@@ -4,7 +4,7 @@ import contextlib
 import os
 import subprocess
 
-from deploy_fleet import Fleet, Outcome
+from deploy_fleet import DeployFleet, Outcome
 from net import SLOW, freeze, wait_until
 from procfs import children
 
@@ -24,7 +24,7 @@ def signal_family(pid, number):
         os.kill(pid, number)
 
 
-class OperatedFleet(Fleet):
+class OperatedFleet(DeployFleet):
     """Its target `app` fails the check for "bad", and on a machine with the file `broken`."""
 
     def __init__(self, *arguments, **how):

@@ -1,6 +1,6 @@
 """Reboots for a deploy agent, with scripts in the place of systemd. Tests need the marker hosts."""
 
-from deploy_crashes import Rehearsal
+from deploy_crashes import PushRehearsal
 from net import wait_until
 
 
@@ -37,7 +37,7 @@ class Systemd:
         return self.start(host, **how)
 
 
-class RebootRehearsal(Rehearsal):
+class RebootRehearsal(PushRehearsal):
     """Each `reload` reboots, and the power fails at each reboot. `runs` has the calls of each."""
 
     def adapt(self, target):

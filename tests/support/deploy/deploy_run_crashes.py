@@ -6,7 +6,7 @@ import os
 import shutil
 import time
 
-from deploy_fleet import Fleet
+from deploy_fleet import DeployFleet
 from deploy_operator import finish
 from fixtures import preloaded
 from net import SLOW, wait_until
@@ -71,14 +71,14 @@ class Run:
                 assert progress[name] == ("ran" if result == "ok" else "not begun"), claim
 
 
-class Rehearsal:
+class RunRehearsal:
     def __init__(self, net, short_wait=2 * SLOW, installing=False):
         """short_wait: the --wait of the runs that may have to wait in vain. With `installing`,
         each kill happens during an installation."""
         self.short_wait, self.installing, self.push = short_wait, installing, None
         # A lane's lock is named after the machine, and tests that run at once share all locks.
         # With its own name, this one always gets the lane that a killed command has left.
-        self.fleet = Fleet(net, f"a-{os.getpid()}", "b")
+        self.fleet = DeployFleet(net, f"a-{os.getpid()}", "b")
         self.hosts = dict(zip("ab", self.fleet.hosts))
         self.shim = preloaded("step_shim", self.fleet.work)
         self.runs, self.label = [], "no kill"

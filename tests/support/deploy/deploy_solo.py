@@ -6,7 +6,7 @@ import os
 import subprocess
 import time
 
-from deploy_fleet import Fleet, Outcome
+from deploy_fleet import DeployFleet, Outcome
 from net import SLOW, wait_until
 
 
@@ -48,7 +48,7 @@ class Release:
         return self.text.encode() + self.content
 
 
-class Solo(Fleet):
+class Solo(DeployFleet):
     def __init__(self, net, **settings):
         super().__init__(net, "a", settings={"a": settings})
         self.app, self.signers = self.root / "app", self.first.directory / "signers"

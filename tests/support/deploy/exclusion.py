@@ -3,7 +3,7 @@
 Each has its own folder, with the configuration, the key file, the sockets and the state. It runs a
 daemon and an agent; the first ones also run a seed. Commands run on the first by default.
 
-    site = Site(net, "alpha", "shop", "lost")
+    site = ExclusionSite(net, "alpha", "shop", "lost")
     alpha, shop, lost = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     site.assert_circle([alpha, shop], outside=[lost])
@@ -18,7 +18,7 @@ import signal
 import time
 from pathlib import Path
 
-from deploy_fleet import DeployHost, Fleet, Outcome
+from deploy_fleet import DeployFleet, DeployHost, Outcome
 from deploy_operator import signal_family
 from machine_helpers import machine
 from net import PEER, SEED, SLOW, ms, wait_until
@@ -39,7 +39,7 @@ def assert_refusal(outcome, reason):
     assert outcome.summary == "2" and reason in outcome.stderr, (outcome.rows, outcome.stderr)
 
 
-class Machine(DeployHost):
+class ExclusionHost(DeployHost):
     seed_name = seed = agent = None
     seed_program = SEED
     wrapper = ()  # the command that runs `deploy`
@@ -127,7 +127,7 @@ class Machine(DeployHost):
         return next((row["data"] for row in self.ask("values", key, "--wait", ms(500))), None)
 
 
-class Site(Fleet):
+class ExclusionSite(DeployFleet):
     def __init__(self, net, *names, seeds=1, start=True, **settings):
         """settings: for all machines, such as seed__period="1m". Without `start`, nothing runs."""
         self.net, self.root, self.work = net, net.directory / "root", net.directory / "work"
@@ -150,7 +150,7 @@ class Site(Fleet):
 
     def add(self, name, **settings):
         """Creates a machine with the first network key, and does not start it."""
-        host = machine(self.net, name, Machine, **{**self.settings, **settings})
+        host = machine(self.net, name, ExclusionHost, **{**self.settings, **settings})
         host.configure(host.key_file("key", self.first_key))
         self.hosts.append(host.prepare(self, shared=False))
         return host

@@ -8,7 +8,7 @@ import signal
 from pathlib import Path
 
 from deploy_operator import finish, signal_family
-from exclusion import Site
+from exclusion import ExclusionSite
 from fixtures import preloaded
 from net import wait_until
 from procfs import family, has_ended
@@ -59,14 +59,14 @@ def unsynced(calls):
     return written - synced, renames
 
 
-class Rehearsal:
+class ExclusionRehearsal:
     """alpha has the seed, shop stays, and lost is off. The key files are links into other
     folders, so that syncing the other files does not save them."""
 
     def __init__(self, net, story, disk=None):
         """disk: a real_disk.Disk for the machine with the fault. Otherwise a power loss is
         derived from the trace."""
-        site = self.site = Site(net, "alpha", "lost", "shop", start=False)
+        site = self.site = ExclusionSite(net, "alpha", "lost", "shop", start=False)
         self.alpha, lost, self.shop = site.hosts
         name, self.process = STORIES[story]
         self.story, self.disk, self.victim = story, disk, getattr(self, name)

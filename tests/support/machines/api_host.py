@@ -41,7 +41,7 @@ def documented_proxy(net, host, more=""):
     return start_nginx(net, f"listen {address}; {locations} {more}"), address
 
 
-class Stream:
+class EventStream:
     def __init__(self, response):
         assert response.getheader("Content-Type") == "text/event-stream"
         self.response, self.last_id = response, None
@@ -91,7 +91,7 @@ class ApiHost(JournalHost):
     def stream(self, query="", last_id=""):
         headers = {**AUTH, "Last-Event-ID": last_id}
         with self.request("GET", MESSAGES + query, None, headers) as response:
-            yield Stream(response)
+            yield EventStream(response)
 
     def is_healthy(self):
         with self.request("GET", "/healthz", None, {}) as response:

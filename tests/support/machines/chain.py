@@ -76,7 +76,7 @@ def back_up(path, copy):
         source.backup(target)
 
 
-class Shop:
+class TillAndOffice:
     """A till and its office on loopback, each on a machine with a daemon."""
 
     def __init__(self, net, till_folder=EXAMPLES, office_folder=EXAMPLES):

@@ -65,7 +65,7 @@ def used_bytes(machine):
     return sum(sizes.values())
 
 
-class Trial:
+class FileTrial:
     def __init__(self, net, network, seed, cleanup, released):
         self.hosts, self.plan = network, random.Random(seed)
         self.machines = bad_days_fleet.create(net, network)
@@ -279,7 +279,7 @@ def run_trial(net, uploads, default_seed, released=None, spare=0):
     seed = int(os.environ.get("SEED", default_seed))
     print(f"SEED={seed}")
     with bad_days_fleet.network(net) as network, contextlib.ExitStack() as cleanup:
-        trial = Trial(net, network, seed, cleanup, released)
+        trial = FileTrial(net, network, seed, cleanup, released)
         trial.run(uploads, spare)
         trial.check_end()
     return f"SEED={seed}: " + ", ".join(f"{n} {what}" for what, n in sorted(trial.counts.items()))

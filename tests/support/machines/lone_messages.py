@@ -25,7 +25,7 @@ def wait_idle(process):
     wait_until(lambda: procfs.states(process.pid) <= {"S"}, what=f"{process.name} is idle")
 
 
-class Publisher:
+class LonePublisher:
     """See lone_publisher.py."""
 
     def __init__(self, host, **how):
@@ -49,7 +49,7 @@ class Publisher:
         return self.call("flush", seconds)
 
 
-class Reader:
+class LoneReader:
     def __init__(self, host, *options):
         self.process = host.pipeline("--receive", "--json", "--wait", str(LONG_WAIT), *options,
                                      has_key=False)
@@ -78,8 +78,8 @@ class Scene:
             self.host.restart()
             self.host.wait_status(neighbors=1)
         # A restored message can reach the neighbor after newer ones.
-        self.near, self.far = Reader(self.host), Reader(self.other, "--ordered")
-        self.publisher = Publisher(self.host)
+        self.near, self.far = LoneReader(self.host), LoneReader(self.other, "--ordered")
+        self.publisher = LonePublisher(self.host)
         self.publisher.send(EARLIER[0])
         assert self.publisher.flush() == "ok"
         self.publisher.send(EARLIER[1])

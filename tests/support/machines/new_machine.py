@@ -17,7 +17,7 @@ def version_1(*lines):
     return text + f"check {hashlib.blake2b(text, digest_size=16).hexdigest()}\n".encode()
 
 
-class Machine:
+class NewMachine:
     def __init__(self, net, name):
         self.net, self.home = net, net.directory / name
         self.config, self.key, self.join = (self.home / f for f in ("config.ini", "key", "join"))

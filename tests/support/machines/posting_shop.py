@@ -16,7 +16,7 @@ WAIT = ("--wait", str(60 * SLOW))
 SMALL = {"gossip__store_bytes": "256K", "gossip__max_data": "8K"}
 
 
-class Shop(ApiHost):
+class PostingShop(ApiHost):
     """The office handles `log` and `other` once it is opened."""
 
     def __init__(self, net, **settings):

@@ -98,7 +98,7 @@ def check_other_network(net, keyed, change, reason):
         assert host.files_with(b"private") == ["values.db.foreign-1"]
 
 
-class Writer(threading.Thread):
+class ValueWriter(threading.Thread):
     """Counts up under its key until the daemon dies."""
 
     def __init__(self, host, key, start, size):
@@ -143,7 +143,7 @@ def crash_during_writes(host, rounds, crash, loses=False):
     sizes = {"a": 0, "b": 300, "c": 6000}
     chance, counts, held, writes = random.Random(1), dict.fromkeys(sizes, 0), {}, 0
     for _ in range(rounds):
-        writers = [Writer(host, key, counts[key], size) for key, size in sizes.items()]
+        writers = [ValueWriter(host, key, counts[key], size) for key, size in sizes.items()]
         wait_until(lambda: all(w.acknowledged > w.first for w in writers), 30, "writes succeed")
         time.sleep(chance.choice([0.02, 0.1, 0.1, 1.2]) * chance.random())
         crash()

@@ -145,7 +145,7 @@ class Session(client.Conn):
         assert reply["status"] == "ok", reply
 
 
-class Accepted(client.Conn):
+class AcceptedConn(client.Conn):
     def __init__(self, listener):
         self.timeout, self.held, self.sock = listener.gettimeout(), b"", listener.accept()[0]
 
@@ -155,7 +155,7 @@ def mock_daemon(host, *replies):
     """Replaces the daemon by a mock that serves one request for each reply, and then leaves.
     For None it closes the connection without an answer."""
     def accept_value_client():
-        while not (connection := Accepted(listener)).recv().fields.get("values"):
+        while not (connection := AcceptedConn(listener)).recv().fields.get("values"):
             connection.close()
         return connection
 

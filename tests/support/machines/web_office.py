@@ -10,7 +10,7 @@ from net import wait_until
 CUT = "the program's answer was cut off\n"
 
 
-class Office(JournalHost):
+class WebOffice(JournalHost):
     def __init__(self, net, path):
         super().__init__(net, queries__price=f"unix:{path}")
         self.path = path
@@ -27,6 +27,6 @@ class Office(JournalHost):
 def office(net):
     with tempfile.TemporaryDirectory(dir="/tmp") as short:  # a socket's path has at most 107 bytes
         net.start_seeds(1)
-        host = Office(net, f"{short}/price.sock").up()
+        host = WebOffice(net, f"{short}/price.sock").up()
         wait_until(net.known, what="the seed lists it")
         yield host

@@ -119,7 +119,7 @@ def shop(net, count=2):
             contextlib.closing(AnsweringRouter(hosts, seeds, net.directory)) as router, \
             contextlib.closing(net):
         servers = bad_days_fleet.create(net, hosts, bad_days_fleet.NAMES[:seeds])
-        tills = [bad_days_fleet.Machine(net, hosts, seeds, f"till-{i}") for i in range(count)]
+        tills = [bad_days_fleet.HookedHost(net, hosts, seeds, f"till-{i}") for i in range(count)]
         for till in tills:
             till.put_behind_router()
         yield router, servers, tills

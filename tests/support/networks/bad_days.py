@@ -593,7 +593,7 @@ class FullStores(Day, name="full_stores"):
 
     def prepare(self):
         fill_stores(self.alpha.address(), ROUTER, self.runs, self.messages)
-        for machine in filter(bad_days_fleet.Machine.is_up, self.machines):
+        for machine in filter(bad_days_fleet.HookedHost.is_up, self.machines):
             self.wait(lambda: machine.status()["store_messages"] == self.messages, "a full store")
         if not self.edge.is_up():
             self.budget += (self.messages + self.runs * LINKS) * RUN_BYTES
@@ -929,7 +929,7 @@ def burst(day):
     bulk.configure(day.machines)
     day.start()
     feed_edge_from_alpha(day)
-    messages = bulk.Messages(day.machines, 16_000)
+    messages = bulk.BulkMessages(day.machines, 16_000)
     day.begin()
     day.allow(messages.size, MESSAGE_COPIES)
     messages.send(day.alpha)
@@ -952,7 +952,7 @@ def long_stream(day):
     day.wait(lambda: all(m.status().get("neighbors") == LINKS for m in day.machines[:-2]),
              "the servers are linked to both shops", 0.1)
     day.delta.prepare("--send", "builds the tree", "--all")
-    messages = bulk.Messages(day.machines, bulk.THREE_STORES)
+    messages = bulk.BulkMessages(day.machines, bulk.THREE_STORES)
     day.begin()
     day.allow(messages.size, MESSAGE_COPIES)
     messages.send(day.delta)

@@ -33,7 +33,7 @@ def warnings(stderr):
     return [line for line in stderr.splitlines() if not NO_WARNING.fullmatch(line)]
 
 
-class Machine(LocalHost):
+class HookedHost(LocalHost):
     """A named daemon whose hooks leave files: one for each key, `messages` and `queries`."""
 
     def __init__(self, net, hosts, number, name):
@@ -149,7 +149,7 @@ def create(net, hosts, names=NAMES):
     net.config.write_text("[seeds]\n" + "".join(
         f"{name} = {entry}\n" for name, entry in zip(NAMES, entries)))
     net.set_key(KEY)
-    machines = [Machine(net, hosts, number, name) for number, name in enumerate(names)]
+    machines = [HookedHost(net, hosts, number, name) for number, name in enumerate(names)]
     for machine in machines[:SEEDS]:
         machine.start_seed()
     return machines
@@ -161,7 +161,7 @@ def create_with_routers(net, hosts, per_router):
     for server in servers:
         server.up()
     wait_linked(servers)
-    tills = [Machine(net, hosts, router, f"till-{router}-{i}")
+    tills = [HookedHost(net, hosts, router, f"till-{router}-{i}")
              for router in range(SEEDS, hosts.n) for i in range(per_router)]
     for till in tills:
         till.put_behind_router()

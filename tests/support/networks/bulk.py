@@ -22,7 +22,7 @@ def limit_line(machine, rate):
     machine.hosts.limit_line(machine.number, rate, rate, queue=60_000)
 
 
-class Messages:
+class BulkMessages:
     """So many random messages, and a reader of them on each machine."""
 
     def __init__(self, machines, count, topic="bulk"):

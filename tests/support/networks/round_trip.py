@@ -29,14 +29,14 @@ def copy_late(source, target, seconds):
 @contextlib.contextmanager
 def distant(host, port, round_trip):
     """Yields an address that leads to the port with this round trip time."""
-    class Wire(socketserver.BaseRequestHandler):
+    class DelayingWire(socketserver.BaseRequestHandler):
         def handle(self):
             with contextlib.suppress(OSError), socket.create_connection((host, port)) as far:
                 threading.Thread(target=copy_late, args=(far, self.request, round_trip / 2),
                                  daemon=True).start()
                 copy_late(self.request, far, round_trip / 2)
 
-    with socketserver.ThreadingTCPServer((host, 0), Wire) as wire:
+    with socketserver.ThreadingTCPServer((host, 0), DelayingWire) as wire:
         wire.daemon_threads = True
         threading.Thread(target=wire.serve_forever, args=(0.05,), daemon=True).start()
         try:

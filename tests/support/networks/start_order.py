@@ -22,11 +22,11 @@ def site(net):
     if reason := why_not():
         pytest.skip(reason)
     with Hosts(len(SEED_NAMES)) as hosts:
-        yield Site(net, hosts)
+        yield StartOrderSite(net, hosts)
         net.close()  # while the hosts are connected; the net fixture checks the exit statuses
 
 
-class Site:
+class StartOrderSite:
     def __init__(self, net, hosts):
         net.config.write_text("[seeds]\n" + "".join(
             f"{name} = {hosts.address(i)}:{SEED_PORT}\n" for i, name in enumerate(SEED_NAMES)))

@@ -55,7 +55,7 @@ def stored(host):
     return {path.name for path in host.journal.parent.glob("files/*")}
 
 
-class Source:
+class FileSource:
     """A mock that serves files, as a neighbor of `host` if that is given. It is silent once it
     has sent `limit` bytes of content, and takes `delay` seconds to deny an unknown file."""
 
@@ -95,7 +95,7 @@ class Source:
 
 def half_fetched(net, limit=8 * PIECE, **settings):
     host, file = single(net, **settings), File(16 * PIECE)
-    source = Source(net, host, file, limit=limit).announce(file)
+    source = FileSource(net, host, file, limit=limit).announce(file)
     wait_until(lambda: source.silent)
     host.wait_status(files_received_bytes=source.sent + len(file.list), files_missing=1)
     return host, file, source

@@ -13,7 +13,7 @@ MINUTE, DAY = 60, 86400
 CLOCK_OFFSETS = [-3650 * DAY, -DAY, -20 * MINUTE, 20 * MINUTE, DAY]
 
 
-class Faults:
+class StormFaults:
     def __init__(self, fleet, posts, messages):
         self.fleet, self.posts, self.messages = fleet, posts, messages
         self.key_changes = 0

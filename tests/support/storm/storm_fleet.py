@@ -17,7 +17,7 @@ from fixtures import preloaded
 from hosts import Hosts, run
 from net import BIN, Net
 from owners import OFFICE
-from storm_machine import AS_DAEMON, Machine
+from storm_machine import AS_DAEMON, StormMachine
 
 SERVERS, FAR_ROUTER, NEAR_ROUTER, SPARE = range(3), 3, 4, 5
 ROUND_TRIP_MS = 150
@@ -67,7 +67,7 @@ def public_view(directory, cleanup):
     return view
 
 
-class Fleet:
+class StormFleet:
     def __init__(self, directory, cleanup):
         """Needs a mount namespace of its own. cleanup: an ExitStack."""
         cleanup.callback(os.umask, os.umask(0o022))
@@ -110,7 +110,7 @@ class Fleet:
         if place in (FAR_ROUTER, NEAR_ROUTER):
             self.hosts.add_behind(place)
             namespace = len(self.hosts.held) - 1
-        machine = Machine(self, name, folder, place, namespace)
+        machine = StormMachine(self, name, folder, place, namespace)
         _, store, compress = LAYOUT[name]
         machine.configure({
             "gossip.store_bytes": f"{store}M", "store.compress": compress,

@@ -34,7 +34,7 @@ NO_ANSWER = -1  # the status of a call that a fault has ended
 
 @dataclass
 class Call:
-    machine: "Machine"
+    machine: "StormMachine"
     began: float
     ended: float
     status: int
@@ -77,7 +77,7 @@ class SnapshotDisk(Disk):
         self.mount()
 
 
-class Machine:
+class StormMachine:
     def __init__(self, fleet, name, folder, place, namespace):
         """place: the host whose line it uses. namespace: the host that it is."""
         self.fleet, self.name, self.place, self.namespace = fleet, name, place, namespace

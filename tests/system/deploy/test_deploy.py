@@ -3,11 +3,11 @@
 import re
 
 import pytest
-from deploy_fleet import Fleet
+from deploy_fleet import DeployFleet
 
 
 def test_a_file_is_installed_and_a_bad_one_is_rolled_back(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     target = fleet.target("app", check=f"grep good {fleet.root}/app || cat missing")
     assert fleet.push(target, fleet.source("good")).expect("0 applied")["a"]["signer"] == "ann"
     error = fleet.push(target, fleet.source("bad")).expect("1 failed")["a"]["error"]
@@ -18,7 +18,7 @@ def test_a_file_is_installed_and_a_bad_one_is_rolled_back(net):
 @pytest.mark.slow
 @pytest.mark.hosts
 def test_a_machine_that_was_off_gets_the_release(net):
-    fleet = Fleet(net, "a", "b", "c")
+    fleet = DeployFleet(net, "a", "b", "c")
     fleet.power_off(fleet.hosts[2])
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied applied absent")
     assert fleet.read("app") == ["1", "1", None]
@@ -28,7 +28,7 @@ def test_a_machine_that_was_off_gets_the_release(net):
 
 
 def test_pushes_at_the_same_instant_get_different_serials(net, clock):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     clock.freeze(0)
     words = "bundle", fleet.target("app"), fleet.source("1"), "--sign", fleet.key
     serials = {int(re.search(rb"serial = (\d+)", done.stdout)[1])

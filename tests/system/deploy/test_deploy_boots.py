@@ -8,7 +8,7 @@ import pytest
 from deploy_fleet import Outcome
 from deploy_reboots import Systemd
 from deploy_solo import Release, Solo, entry, folder, public
-from exclusion import Site, assert_refusal
+from exclusion import ExclusionSite, assert_refusal
 from net import wait_until
 
 MARKS = "agent/mark", "notice.lock"
@@ -44,7 +44,7 @@ def offer(fleet, text, stage="stable", **keys):
 
 @pytest.mark.parametrize("configuration", [False, True])
 def test_the_folders_that_forget_are_named_until_they_last(net, configuration):
-    site = Site(net, "alpha", "board")
+    site = ExclusionSite(net, "alpha", "board")
     alpha, board = site.hosts
     image, bob = site.work / "image", site.new_key("bob")
 

@@ -7,7 +7,7 @@ import signal
 import time
 
 import pytest
-from deploy_fleet import SHORT_WAIT, Fleet, Outcome
+from deploy_fleet import SHORT_WAIT, DeployFleet, Outcome
 from deploy_operator import finish, signal_family
 from deploy_solo import Release, Solo, public
 from lanes import turn  # noqa: F401
@@ -171,7 +171,7 @@ def test_questions_are_answered_while_a_reload_hangs_and_the_daemon_restarts(net
 
 @pytest.mark.hosts
 def test_a_stopped_seed_that_several_machines_see_has_one_line(net):
-    fleet = Fleet(net, "a", "b")
+    fleet = DeployFleet(net, "a", "b")
     assert problems(fleet) == []
     net.processes[0].ends()
     rows = Outcome(fleet.first.deploy("check", "--json")).expect("1 wrong")
@@ -224,7 +224,7 @@ def test_an_answer_that_a_member_has_written_stays_text(net):
 
 @pytest.mark.hosts
 def test_a_machine_that_cannot_answer_has_one_line(net):
-    fleet = Fleet(net, "a", "b", "c", "d")
+    fleet = DeployFleet(net, "a", "b", "c", "d")
     _, b, c, d = fleet.hosts
     before = time.time() * 1000
     assert problems(fleet) == []
@@ -243,7 +243,7 @@ def test_a_machine_that_cannot_answer_has_one_line(net):
 
 @pytest.mark.hosts
 def test_a_stalled_disk_explains_a_missing_answer(net):
-    fleet = Fleet(net, "a", "b", settings={"b": {"faulty_disk": True}})
+    fleet = DeployFleet(net, "a", "b", settings={"b": {"faulty_disk": True}})
     b = fleet.hosts[1]
     b.env["DISK_SHIM_FILE"] = "values.db"
     b.restart()

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from build_helpers import ROOT
-from deploy_fleet import DEPLOY, Fleet
+from deploy_fleet import DEPLOY, DeployFleet
 
 COMMANDS = "agent bundle check exclude machines push refresh rekey run setup status"
 SHELLS = {
@@ -71,7 +71,7 @@ def test_completion_offers_what_is_expected_at_the_cursor(net, shell):
     source = (ROOT / f"packaging/completion/seedpeer-deploy.{shell}").read_text()
     script = net.directory / "completion"  # with time limits that a busy machine can keep
     script.write_text(re.sub("(?<=timeout )3 |(?<=--wait )0[.]2 ", "30 ", source))
-    fleet = Fleet(net, "web1")
+    fleet = DeployFleet(net, "web1")
     for name in "app", "site":
         fleet.push(fleet.target(name), fleet.source("1")).expect("0 applied")
     expected = {"": COMMANDS, "s": "setup status", "-c ": "FILES", "push ": "FILES",

@@ -6,8 +6,8 @@ import shutil
 
 import pytest
 from build_helpers import ROOT
-from deploy_crashes import Rehearsal
-from deploy_fleet import Fleet
+from deploy_crashes import PushRehearsal
+from deploy_fleet import DeployFleet
 from net import wait_until
 
 pytestmark = pytest.mark.slow
@@ -17,26 +17,26 @@ pytestmark = pytest.mark.slow
     ("first", "folder"), ("update", "file"), ("failure", "folder"), ("first_failure", "file"),
     ("adoption", "folder"), ("removal", "file"), ("update", "kept"), ("failure", "kept")])
 def test_a_kill_after_each_rename_leaves_the_last_version_that_passed(net, story, shape):
-    rehearsal = Rehearsal(net, story, shape)
+    rehearsal = PushRehearsal(net, story, shape)
     for number, (call, *_) in enumerate(rehearsal.calls, 1):
         if call in ("save", "swap", "merge", "retire"):
             rehearsal.crash(number + 1, again=number % 7 + 1)
 
 
 def test_the_recovery_survives_a_kill_at_each_call(net):
-    assert Rehearsal(net, "update", "file").crash_in_recovery() > 10
+    assert PushRehearsal(net, "update", "file").crash_in_recovery() > 10
 
 
 @pytest.mark.parametrize("fault, calls", [("full", "mkdir write"), ("error", "fsync swap")])
 def test_a_failing_disk_gives_a_true_report(net, fault, calls):
-    rehearsal = Rehearsal(net, "update", "file")
+    rehearsal = PushRehearsal(net, "update", "file")
     for number, (call, *_) in enumerate(rehearsal.calls, 1):
         if call in calls.split():
             rehearsal.fail(fault, number)
 
 
 def test_an_unchanged_release_that_cannot_be_recorded_does_not_end_the_trial(net):
-    fleet = Fleet(net, "a", "b")
+    fleet = DeployFleet(net, "a", "b")
     state, trap = fleet.first.directory / "agent/app.state", fleet.work / "trap"
     target = fleet.target("app", health=f"if rm {trap}-$MACHINE; then "
                                         f"rm {state}; mkdir {state}; fi")
@@ -58,7 +58,7 @@ def start_and_die(host):
 
 
 def test_a_reload_that_always_kills_the_agent_ends_at_the_third_time(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     target = fleet.target("app", reload=f"cd {fleet.root}; cat app >>loads; "
                                         "test ! -e deadly || kill -KILL $PPID")
     fleet.push(target, fleet.source("1")).expect("0 applied")
@@ -73,7 +73,7 @@ def test_a_reload_that_always_kills_the_agent_ends_at_the_third_time(net):
 
 
 def test_a_bad_release_that_restarts_the_daemon_is_not_tried_again(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     host, request = fleet.first, fleet.root / "restart"
     # Only a change of this target would permit another try.
     fleet.push(fleet.target("other"), fleet.source("x")).expect("0 applied")
@@ -95,7 +95,7 @@ def test_a_bad_release_that_restarts_the_daemon_is_not_tried_again(net):
 
 
 def test_a_broken_configuration_is_restored_before_it_is_read(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     config = fleet.first.directory / "config.ini"
     good = config.read_text()
     check = f"mkdir {fleet.root}/once; echo broken >{config}; kill -KILL $PPID"
@@ -113,7 +113,7 @@ def assert_not_restored(outcome):
 
 @pytest.mark.parametrize("old", ["1", None])
 def test_a_rollback_waits_for_its_folder(net, old):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     path = fleet.root / "disk/app"
     path.parent.mkdir(0o755)
     if old:
@@ -129,7 +129,7 @@ def test_a_rollback_waits_for_its_folder(net, old):
 
 
 def test_a_late_rollback_withdraws_its_error(net):
-    rehearsal = Rehearsal(net, "update", "file")
+    rehearsal = PushRehearsal(net, "update", "file")
     rehearsal.reset()
     assert rehearsal.start(fault="kill", at=rehearsal.after_reload()).wait(60) == -9
     away = rehearsal.path.parent.rename(rehearsal.work / "away")
@@ -143,7 +143,7 @@ def test_a_late_rollback_withdraws_its_error(net):
 @pytest.mark.parametrize("check, error", [
     ("kill -KILL $PPID", ""), ("false", "check: status 1; restored")])
 def test_a_late_rollback_withdraws_its_error_from_a_blocked_release(net, check, error):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     host, path = fleet.first, fleet.root / "disk/app"
     fleet.push(fleet.target("app", path=path), fleet.source("1")).expect("0 applied")
     check = f"mv {path.parent} {fleet.root}/away; {check}"
@@ -161,7 +161,7 @@ def test_a_late_rollback_withdraws_its_error_from_a_blocked_release(net, check, 
 
 
 def test_lost_old_content_is_reported_until_a_release_succeeds(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
     for check in f"rm -r {fleet.root}/.seedpeer-app; false", "false":
         assert_not_restored(fleet.push(fleet.target("app", check=check), fleet.source("2")))
@@ -169,7 +169,7 @@ def test_lost_old_content_is_reported_until_a_release_succeeds(net):
 
 
 def test_an_interrupted_release_does_not_hide_that_old_content_is_lost(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     host, check = fleet.first, f"rm -r {fleet.root}/.seedpeer-app; false"
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
     assert_not_restored(fleet.push(fleet.target("app", check=check), fleet.source("2")))
@@ -182,7 +182,7 @@ def test_an_interrupted_release_does_not_hide_that_old_content_is_lost(net):
 
 
 def test_no_command_runs_if_the_interruption_cannot_be_counted(net):
-    rehearsal = Rehearsal(net, "update", "file")
+    rehearsal = PushRehearsal(net, "update", "file")
     rehearsal.reset()
     assert rehearsal.start(fault="kill", at=rehearsal.after_reload()).wait(60) == -9
     rehearsal.recover(fault="full", at=1)
@@ -193,7 +193,7 @@ def test_no_command_runs_if_the_interruption_cannot_be_counted(net):
 @pytest.mark.hosts
 @pytest.mark.parametrize("late_disk", [False, True])
 def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net, late_disk):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     host, log = fleet.first, fleet.root / "log"
     (fleet.work / "systemctl").write_text(f'#!/bin/sh\necho "$*" >>{log}; echo stopping\n')
     (fleet.work / "systemctl").chmod(0o755)
@@ -217,7 +217,7 @@ def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net, late_disk):
 
 
 def test_nothing_is_deleted_through_a_parent_that_others_can_now_change(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
     (fleet.root / ".seedpeer-app").mkdir()
     for mode, left in (0o777, [".seedpeer-app", "app"]), (0o755, ["app"]):
@@ -228,7 +228,7 @@ def test_nothing_is_deleted_through_a_parent_that_others_can_now_change(net):
 
 
 def test_a_state_of_format_1_opens_and_a_newer_one_stops_only_its_target(net):
-    fleet = Fleet(net, "a")
+    fleet = DeployFleet(net, "a")
     fleet.first.stop_agent()
     state = fleet.first.directory / "agent"
     shutil.copyfile(ROOT / "tests/fuzz/corpus/deploy/state-1", state / "app.state")

@@ -6,7 +6,7 @@ import struct
 from pathlib import Path
 
 import pytest
-from deploy_crashes import Rehearsal, writing
+from deploy_crashes import PushRehearsal, writing
 from deploy_solo import Solo, folder
 from machine_helpers import needs_root
 
@@ -113,7 +113,7 @@ def test_an_overlay_is_restored_after_a_boot(solo, keys):
 
 
 def test_what_the_steps_wrote_is_synced_before_the_result(net):
-    rehearsal = Rehearsal(net, "update", "file")
+    rehearsal = PushRehearsal(net, "update", "file")
     assert "syncfs" in [call[0] for call in rehearsal.calls[:rehearsal.after_reload()]][-6:]
 
 

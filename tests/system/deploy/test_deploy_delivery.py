@@ -7,7 +7,7 @@ import sys
 import time
 
 import pytest
-from deploy_fleet import SHORT_WAIT, Fleet
+from deploy_fleet import SHORT_WAIT, DeployFleet
 from deploy_operator import signal_family
 from deploy_solo import Release, Solo, entry, snapshot
 from hosts import Hosts, run
@@ -41,7 +41,8 @@ def test_a_returning_machine_keeps_the_order_and_retries_after_a_change(net):
 
 @pytest.mark.hosts
 def test_groups_of_machines_share_a_name(net):
-    fleet = Fleet(net, "a", "b", settings={name: {"peer__tags": f"env={name}"} for name in "ab"})
+    fleet = DeployFleet(net, "a", "b",
+                        settings={name: {"peer__tags": f"env={name}"} for name in "ab"})
     fleet.push(fleet.target("app", check="false"), fleet.source("0")).expect("1 failed skipped")
     fleet.push(fleet.target("app", tags="env=b"), fleet.source("1")).expect("0 applied")
     fleet.status().expect("0 applied")
@@ -60,7 +61,7 @@ def test_a_push_deletes_a_release_from_the_future(net):
 
 @pytest.mark.hosts
 def test_a_machine_whose_clock_is_ahead_signs_nothing(net, clock):
-    fleet = Fleet(net, "a", "b")
+    fleet = DeployFleet(net, "a", "b")
     a = fleet.first
     a.down()
     clock(86400)
@@ -73,7 +74,7 @@ def test_a_machine_whose_clock_is_ahead_signs_nothing(net, clock):
 @pytest.mark.hosts
 def test_a_slow_download_extends_the_wait_and_outlives_a_push(net):
     with Hosts(1):
-        fleet = Fleet(net, "a", "b", "c", settings={"b": {"store__keep_files": "none"}})
+        fleet = DeployFleet(net, "a", "b", "c", settings={"b": {"store__keep_files": "none"}})
         target, source = fleet.target("app"), fleet.work / "large"
         source.write_bytes(os.urandom(int(6e6 * SLOW)))
         assert fleet.first.run("upload", str(source), "--confirm").returncode == 0

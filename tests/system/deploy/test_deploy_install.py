@@ -7,7 +7,7 @@ from pathlib import Path
 
 import procfs
 import pytest
-from deploy_fleet import SHORT_TIMEOUT, Fleet
+from deploy_fleet import SHORT_TIMEOUT, DeployFleet
 from deploy_solo import Solo, folder, snapshot
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES
@@ -264,7 +264,7 @@ def test_a_decrypted_secret_is_only_at_the_path(solo):
 
 @pytest.mark.hosts
 def test_each_version_has_a_later_second_that_all_machines_share(net):
-    fleet, times = Fleet(net, "a", "b"), []
+    fleet, times = DeployFleet(net, "a", "b"), []
     for version in "1234":
         site = folder(fleet.work / "site", page=version)
         fleet.push(fleet.target("app"), site).expect("0 applied applied")
@@ -275,7 +275,7 @@ def test_each_version_has_a_later_second_that_all_machines_share(net):
 
 @pytest.mark.hosts
 def test_only_the_machine_with_a_new_line_or_an_edit_is_reloaded(net):
-    fleet = Fleet(net, "a", "b")
+    fleet = DeployFleet(net, "a", "b")
     target = fleet.target("app", prepare='sed -ni "s/^$MACHINE //p" $NEW; test -s $NEW',
                           reload=f"cat {fleet.root}/app >> {fleet.root}/loaded")
 

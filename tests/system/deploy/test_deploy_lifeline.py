@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from deploy_fleet import DEPLOY
-from deploy_lifeline import (ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, Site, firewall,
+from deploy_lifeline import (ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, LifelineSite, firewall,
                              push_while_seeds_restart)
 from deploy_solo import Release, Solo, entry
 from net import PEER, wait_until
@@ -16,7 +16,7 @@ from routers import all_answer
 @pytest.mark.sanitize
 @pytest.mark.parametrize("seeds", [1, 2])
 def test_the_probe_needs_new_connections_with_another_machine(net, seeds):
-    with Site(net, seeds) as site:
+    with LifelineSite(net, seeds) as site:
         alpha = site.machines[0]
         assert [site.probe(machine) for machine in site.machines] == [
             DIRECT | SEED_OPEN, DIRECT | SEED_OPEN if seeds == 2 else DIRECT, ALL_WORK]
@@ -31,7 +31,7 @@ def test_the_probe_needs_new_connections_with_another_machine(net, seeds):
     (0, "input", "no other machine can connect to this one"),
     (2, "output", "no seed accepts this machine")], ids=["with_a_seed", "relayed"])
 def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, error):
-    with Site(net, 2, agents=True) as site:
+    with LifelineSite(net, 2, agents=True) as site:
         only = "--machine", site.machines[number].name
         steps = f"reload = nft -f {site.root}/app\ntimeout = 10\n"
         site.push(steps, "flush ruleset\n", *only).expect("0 applied")
@@ -48,7 +48,7 @@ def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, er
     (5345, "", "no other machine can connect to this one's seed")],
     ids=["peer", "peer_strict", "seed"])
 def test_only_the_port_of_the_peer_may_close(net, port, keys, error):
-    with Site(net, 2, agents=True) as site:
+    with LifelineSite(net, 2, agents=True) as site:
         alpha, beta, _ = site.machines
         steps = f"reload = nft -f {site.root}/app\ntimeout = 10\n{keys}"
         site.push(steps, "flush ruleset\n", "--machine", alpha.name).expect("0 applied")
@@ -62,7 +62,7 @@ def test_only_the_port_of_the_peer_may_close(net, port, keys, error):
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_a_machine_that_was_never_reached_does_not_wait_for_a_call(net):
-    with Site(net, 1) as site:
+    with LifelineSite(net, 1) as site:
         alpha, beta, _ = site.machines
         beta.down()
         beta.configure({"store.use_relay": "no"})
@@ -78,7 +78,7 @@ def test_a_machine_that_was_never_reached_does_not_wait_for_a_call(net):
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_a_server_that_restarts_behind_a_firewall_is_relayed_and_listed_once(net):
-    with Site(net, 2) as site:
+    with LifelineSite(net, 2) as site:
         alpha, beta, _ = site.machines
         beta.down()
         site.load(beta, firewall("input"))
@@ -138,7 +138,7 @@ def test_a_machine_that_was_offline_installs(net):
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_the_agent_follows_changed_seeds(net):
-    with Site(net, 1, agents=True) as site:
+    with LifelineSite(net, 1, agents=True) as site:
         net.seeds[0] = net.seeds[0].replace(":5345", ":5346")
         site.machines[0].seed.kill()
         for machine in site.machines:

@@ -8,11 +8,11 @@ import time
 
 import pytest
 from build_helpers import CC
-from deploy_fleet import SHORT_WAIT, Fleet, Outcome
+from deploy_fleet import SHORT_WAIT, DeployFleet, Outcome
 from deploy_operator import finish, signal_family
 from deploy_reboots import Systemd
 from deploy_solo import Solo, public
-from exclusion import Site
+from exclusion import ExclusionSite
 from lanes import turn  # noqa: F401
 from machine_helpers import needs_root
 from net import Terminal, holds, passed, wait_until
@@ -37,7 +37,7 @@ def running(fleet, first=":", **how):
         hold.unlink()
 
 
-class Member:
+class RawAsker:
     """Writes questions by hand, as any member can."""
 
     def __init__(self, fleet):
@@ -94,7 +94,7 @@ def test_status_and_output_come_back_as_text_and_then_leave_the_network(net):
 @pytest.mark.slow
 def test_only_the_selected_machines_that_are_live_run_it(net):
     shop = {"peer__tags": "role=shop"}
-    fleet = Fleet(net, "a", "b", "c", settings={"b": shop, "c": shop})
+    fleet = DeployFleet(net, "a", "b", "c", settings={"b": shop, "c": shop})
     note = f"echo -n x >>{fleet.root}/runs"
     fleet.run(note, "--tag", "role=shop").expect("0 ok ok")
     fleet.run(note, "--machine", "b").expect("0 ok")
@@ -114,7 +114,7 @@ def test_only_the_selected_machines_that_are_live_run_it(net):
 @pytest.mark.sanitize
 def test_a_command_needs_a_signer_of_everything_and_an_unspent_ticket(net):
     fleet = Solo(net)
-    member, ci = Member(fleet), fleet.new_key("ci")
+    member, ci = RawAsker(fleet), fleet.new_key("ci")
     fleet.signers.write_text("\ufeff" + fleet.signers.read_text() + f"app/* {public(ci)}")
     for key in ci, fleet.new_key("eve"):
         row = fleet.run(fleet.note("ran"), key=key).expect("1 refused")["a"]
@@ -135,7 +135,7 @@ def test_a_command_needs_a_signer_of_everything_and_an_unspent_ticket(net):
 @pytest.mark.slow
 def test_the_root_process_takes_its_name_from_its_own_configuration(net):
     fleet = Solo(net)
-    member, config = Member(fleet), fleet.first.directory / "config.ini"
+    member, config = RawAsker(fleet), fleet.first.directory / "config.ini"
     text = member.signed()
     config.write_text(config.read_text().replace("name = a", "name = b"))
     assert member.ask(text) == ("unknown", "agent: the configuration has the name b")
@@ -246,7 +246,7 @@ def test_small_socket_buffers_do_not_stop_the_agent(net):
 
 @pytest.mark.slow
 def test_a_new_network_key_does_not_wait_for_a_command(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     with running(site) as run:
         site.rekey().expect("0 applied")
     finish(run).expect("0 ok")

@@ -6,7 +6,7 @@ run" are true, and that the next run works.
 
 import pytest
 from deploy_fleet import SHORT_WAIT
-from deploy_run_crashes import LONG_WAIT, Rehearsal
+from deploy_run_crashes import LONG_WAIT, RunRehearsal
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
@@ -25,7 +25,7 @@ AGENT_KILLS = [
 
 
 def test_a_kill_in_the_agent_gives_a_true_result(net):
-    rehearsal = Rehearsal(net, SHORT_WAIT)
+    rehearsal = RunRehearsal(net, SHORT_WAIT)
     assert [(*kill[:3], rehearsal.crash(*kill[:3], LONG_WAIT))
             for kill in AGENT_KILLS] == AGENT_KILLS
     assert rehearsal.crash("responder", "send", 1, late=True) == "no-answer, not begun"
@@ -33,12 +33,12 @@ def test_a_kill_in_the_agent_gives_a_true_result(net):
 
 
 def test_a_command_that_was_signed_but_not_sent_does_not_run_later(net):
-    assert Rehearsal(net, SHORT_WAIT).crash("command", "waitpid", 1) == "no result, not begun"
+    assert RunRehearsal(net, SHORT_WAIT).crash("command", "waitpid", 1) == "no result, not begun"
 
 
 @pytest.mark.parametrize("victim, numbers", [
     ("daemon", range(5, 46, 10)), ("own_daemon", range(35, 81, 15))])
 def test_a_kill_of_a_daemon_gives_a_true_result(net, victim, numbers):
-    rehearsal = Rehearsal(net, SHORT_WAIT)
+    rehearsal = RunRehearsal(net, SHORT_WAIT)
     assert all(rehearsal.crash(victim, "any", number) for number in numbers)
     rehearsal.conclude()

@@ -5,7 +5,7 @@ import os
 import signal
 
 import pytest
-from deploy_fleet import SHORT_WAIT, Fleet
+from deploy_fleet import SHORT_WAIT, DeployFleet
 from deploy_operator import OperatedFleet, finish, signal_family
 from deploy_solo import Release, Solo, entry
 from hosts import Hosts, run
@@ -126,7 +126,7 @@ def test_a_full_disk_is_read_from_the_error_and_also_measured(net):
 
 
 def test_a_slow_clock_yields_to_most_neighbors(net, clock):
-    fleet = Fleet(net, "a", "b", "c")
+    fleet = DeployFleet(net, "a", "b", "c")
     a, _, c = fleet.hosts
     c.stop_agent()
     c.down()
@@ -148,7 +148,7 @@ def test_a_slow_clock_yields_to_most_neighbors(net, clock):
 
 def test_a_download_after_the_trial_extends_the_wait(net):
     with Hosts(1):
-        fleet = Fleet(net, "a", "b", settings={"b": {"store__keep_files": "none"}})
+        fleet = DeployFleet(net, "a", "b", settings={"b": {"store__keep_files": "none"}})
         source = fleet.work / "large"
         source.write_bytes(os.urandom(int(6e6 * SLOW)))
         run("ip link set lo mtu 1500".split())

@@ -8,7 +8,7 @@ import pytest
 from build_helpers import once
 from deploy_fleet import DEPLOY
 from examples import recipes
-from exclusion import Site, next_second
+from exclusion import ExclusionSite, next_second
 from net import PEER, free_port
 
 pytestmark = [once, pytest.mark.slow]
@@ -20,7 +20,7 @@ DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a comm
             "Tagging machines with their system"]
 
 
-class Operator:
+class RemoteOperator:
     """Types commands on the first machine of a new site. Its `systemctl` only reloads."""
 
     def __init__(self, net, monkeypatch, *names):
@@ -33,7 +33,7 @@ class Operator:
             (tools / name).write_text(f"#!/bin/sh\n{script}\n")
             (tools / name).chmod(0o755)
         monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
-        self.net, self.site = net, Site(net, *names, start=False)
+        self.net, self.site = net, ExclusionSite(net, *names, start=False)
         self.site.first.set(control__directory=folder / "run")
         self.site.boot()
         self.places = {"~/.ssh/id_ed25519": self.site.key, "/etc/seedpeer": folder,
@@ -64,7 +64,7 @@ def test_every_recipe_has_a_test():
 
 def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
     exclude, undo, laptop, rekey, retire, change, remove = LOST
-    ann = Operator(net, monkeypatch, "alpha", "edge17", "edge18")
+    ann = RemoteOperator(net, monkeypatch, "alpha", "edge17", "edge18")
     alpha, edge17, edge18 = ann.site.hosts
     thief = ann.site.add("thief")
     loss = {"2026-12-20T18:00Z": next_second(), "gamma": "edge17"}
@@ -91,7 +91,7 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
 
 def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
     seeds, settings, command, tagging = DEPLOYED
-    ann = Operator(net, monkeypatch, "edge18")
+    ann = RemoteOperator(net, monkeypatch, "edge18")
     edge = ann.site.first
     before = edge.file("config.ini")
     ann.follow(settings)
@@ -120,7 +120,7 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
 
 
 def test_tagging_keeps_the_own_tags_of_a_machine_and_causes_no_warning(net, monkeypatch):
-    ann = Operator(net, monkeypatch, "edge18")
+    ann = RemoteOperator(net, monkeypatch, "edge18")
     edge, release = ann.site.first, net.directory / "os-release"
     release.write_text("VERSION_CODENAME=forky\n")
     untagged = re.sub(r"(?m)^tags =.*", "", edge.file("config.ini"))

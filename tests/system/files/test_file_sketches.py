@@ -12,7 +12,7 @@ from pathlib import Path
 import client
 import pytest
 from file_fleet import PIECE, content_id, piece_list
-from file_source import File, Source, ask, send
+from file_source import File, FileSource, ask, send
 from file_versions import MB, limited_line, write
 from fixtures import preloaded
 from journal_host import overwrite
@@ -47,7 +47,7 @@ def version(data, key="file~app"):
     return file
 
 
-class Sketcher(Source):
+class Sketcher(FileSource):
     """A source that has no base. It is silent after `most` sketches."""
 
     def __init__(self, net, host, most=float("inf")):
@@ -137,7 +137,7 @@ def test_a_source_that_is_still_fetching_offers_sketches_only_once(net):
                 send(link, "File", state="fetching", pieces=base64_of(b"\x01"), sketches=True)
                 link.file = self.files[got["file"]]
             elif got.type == "Get File" and "base" not in got.fields:
-                Source.answer(self, link, got)
+                FileSource.answer(self, link, got)
             else:
                 super().answer(link, got)
 
@@ -151,7 +151,7 @@ def test_a_source_that_is_still_fetching_offers_sketches_only_once(net):
 def test_a_source_that_offers_no_sketches_is_asked_for_none(net):
     host, new = single(net), version(NEW)
     version(OLD).put(host)
-    write(Source(net, host, new), new.key, f" {new.ref}", 1 << 50)
+    write(FileSource(net, host, new), new.key, f" {new.ref}", 1 << 50)
     new.arrives(host)
     assert "wrong data" not in host.process.synced_log()
 

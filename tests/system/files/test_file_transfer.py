@@ -9,7 +9,7 @@ import time
 import client
 import pytest
 from file_fleet import PIECE
-from file_source import File, Source, ask, half_fetched, send, stored
+from file_source import File, FileSource, ask, half_fetched, send, stored
 from journal_host import overwrite
 from net import PEER, holds, wait_until, within
 from value_host import ValueHost, pair, single
@@ -34,7 +34,7 @@ def test_a_kill_keeps_the_correct_pieces(net, damaged):
     if damaged:
         overwrite(file.path(host, damaged), good.pop() if damaged == ".part" else 0, bytes(16))
     file.path(host).with_name("tmp-left").touch()
-    source = Source(net, host.up(), file).announce(file)
+    source = FileSource(net, host.up(), file).announce(file)
     file.arrives(host)
     assert source.sent == file.size - len(good) * PIECE < file.size
     assert stored(host) == {file.id, file.id + ".list", file.id + ".key"}
@@ -43,11 +43,11 @@ def test_a_kill_keeps_the_correct_pieces(net, damaged):
 @pytest.mark.slow
 def test_a_frozen_source_gives_way(net):
     host, file, _ = half_fetched(net)
-    Source(net, host, file)
+    FileSource(net, host, file)
     file.arrives(host, 40)
 
 
-class StalledSource(Source):
+class StalledSource(FileSource):
     """It answers the dial, but holds Get File until `mend`, as a daemon with a stalled disk."""
     held = None
 
@@ -65,7 +65,7 @@ def test_a_stalled_source_holds_up_no_other_and_may_answer_late(net):
     host, common, rare = single(net, liveness__timeout="1h"), File(), File()
     stalled = StalledSource(net, host, common, rare).announce(common)
     wait_until(lambda: stalled.held)
-    healthy = Source(net, host, common)
+    healthy = FileSource(net, host, common)
     common.arrives(host)
     stalled.announce(rare)
     wait_until(lambda: stalled.held[1]["file"] == rare.ref)
@@ -93,12 +93,12 @@ def test_wrong_bytes_from_a_neighbor_lead_to_the_writer(net, wrong):
     other.ref = file.ref
     if wrong == "data":
         other.list = file.list
-    Source(net, host, other).announce(file, writer=Source(net, None, file).fake.address)
+    FileSource(net, host, other).announce(file, writer=FileSource(net, None, file).fake.address)
     file.arrives(host)
     host.process.wait_log("wrong data for " + file.ref)
 
 
-class DistantSource(Source):
+class DistantSource(FileSource):
     def answer(self, link, got):
         time.sleep(0.01)
         super().answer(link, got)
@@ -118,7 +118,7 @@ def test_a_faulty_neighbor_does_not_spoil_the_piece_of_the_writer(net):
 @pytest.mark.parametrize("suffix", ["", ".list"])
 def test_a_holder_serves_no_damage_and_repairs_it(net, suffix):
     host, file = single(net), File()
-    source = Source(net, host, file).announce(file)
+    source = FileSource(net, host, file).announce(file)
     file.arrives(host)
     overwrite(file.path(host, suffix), 0, bytes(16))
     with client.Conn(host.listen) as conn:
@@ -132,7 +132,7 @@ def test_a_holder_serves_no_damage_and_repairs_it(net, suffix):
 
 def test_a_start_notices_a_truncated_file(net):
     host, file = single(net), File()
-    Source(net, host, file).announce(file)
+    FileSource(net, host, file).announce(file)
     file.arrives(host)
     host.down()
     os.truncate(file.path(host), PIECE)
@@ -141,7 +141,7 @@ def test_a_start_notices_a_truncated_file(net):
 
 def test_the_repair_of_an_oversized_file_frees_its_excess_quota(net):
     host, file = single(net), File()
-    Source(net, host, file).announce(file)
+    FileSource(net, host, file).announce(file)
     file.arrives(host)
     host.down()
     os.truncate(file.path(host), 2 * file.size)
@@ -152,7 +152,7 @@ def test_the_repair_of_an_oversized_file_frees_its_excess_quota(net):
 @pytest.mark.sanitize
 def test_limits_of_a_source(net):
     host, file = single(net), File()
-    Source(net, host, file).announce(file)
+    FileSource(net, host, file).announce(file)
     file.arrives(host)
     with contextlib.ExitStack() as stack:
         conns = [stack.enter_context(client.Conn(host.listen)) for _ in range(17)]
@@ -189,7 +189,7 @@ def test_a_failed_sync_discards_the_part(net):
     host, file = ValueHost(net, faulty_disk=True), File()
     host.env["DISK_SHIM_FILE"] = file.id
     with host.up().disk("sync"):
-        source = Source(net, host, file).announce(file)
+        source = FileSource(net, host, file).announce(file)
         host.process.wait_log("cannot store")
     host.reload(store__files_quota="1G")  # that ends the pause
     file.arrives(host)
@@ -199,7 +199,7 @@ def test_a_failed_sync_discards_the_part(net):
 @pytest.mark.sanitize
 def test_a_removal_makes_room_within_the_quota(net):
     host, first, second = single(net, store__files_quota="2M"), File(), File()
-    source = Source(net, host, first, second).announce(first)
+    source = FileSource(net, host, first, second).announce(first)
     first.arrives(host)
     source.announce(second)
     wait_until(lambda: second.state(host) == "no-room")
@@ -216,7 +216,7 @@ def test_a_tenth_of_the_disk_stays_free(net):
     host = ValueHost(net)
     disk = os.statvfs(host.up_on_tmpfs(20))
     large, small = (File(disk.f_bavail * disk.f_frsize - (mib << 20)) for mib in (1, 4))
-    source = Source(net, host, large, small).announce(large)
+    source = FileSource(net, host, large, small).announce(large)
     wait_until(lambda: large.state(host) == "no-room")
     source.announce(small)
     wait_until(lambda: small.state(host) == "whole")
@@ -229,7 +229,7 @@ def test_unreferenced_content_is_evicted_only_if_that_helps(net):
     host.down()
     old.plant(host)
     host.up().wait_status(values_complete=1)
-    source = Source(net, host, new).announce(large)
+    source = FileSource(net, host, new).announce(large)
     wait_until(lambda: large.state(host) == "no-room")
     assert stored(host) == {old.id}
     source.announce(new)
@@ -248,7 +248,7 @@ def test_a_deletion_cancels_the_fetch(net):
 
 def test_removal_awaits_the_sync_even_during_a_stop(net):
     host, file = single(net, faulty_disk=True), File()
-    source = Source(net, host, file).announce(file)
+    source = FileSource(net, host, file).announce(file)
     file.arrives(host)
     with host.disk("stall"):
         source.announce(file, deleted=True)
@@ -301,8 +301,8 @@ def test_content_outlasts_its_lost_record_until_a_later_one(net):
 @pytest.mark.slow
 def test_files_without_a_holder_delay_no_other(net):
     host, file, lost = single(net), File(), [File(16) for _ in range(50)]
-    writer = Source(net, None, delay=2)
-    source = Source(net, host, file).announce(*lost, writer=writer.fake.address)
+    writer = FileSource(net, None, delay=2)
+    source = FileSource(net, host, file).announce(*lost, writer=writer.fake.address)
     wait_until(lambda: writer.asked)
     source.announce(file)
     file.arrives(host)
@@ -312,10 +312,10 @@ def test_files_without_a_holder_delay_no_other(net):
 @pytest.mark.slow
 def test_files_without_a_holder_cost_little_and_arrive_with_it(net):
     host, files = single(net), [File(16) for _ in range(100)]
-    source = Source(net, host).announce(*files)
+    source = FileSource(net, host).announce(*files)
     wait_until(lambda: len(source.asked) >= 600, 60)
     holds(lambda: len(source.asked) < 660, 5)
-    Source(net, host, *files)
+    FileSource(net, host, *files)
     host.wait_status(files_missing=0)
 
 
@@ -356,7 +356,7 @@ def test_a_lowered_files_rate_does_not_stop_a_transfer(net, limited):
 def test_a_large_file_gets_a_turn_and_a_lost_one_times_out(net):
     host = single(net, store__files_rate="200K")
     small, large, lost = [File(40 * PIECE), File(40 * PIECE)], File(41 * PIECE), File(16)
-    source = Source(net, host, *small, large).announce(*small)
+    source = FileSource(net, host, *small, large).announce(*small)
     wait_until(lambda: source.sent > 3 * PIECE, 30)
     source.announce(large, lost)
     host.fails(69, "no machine is sending", "get", lost.key, "--wait=5")

@@ -10,7 +10,7 @@ import pytest
 from build_helpers import CC
 from deadlines import run_into_deadline
 from file_fleet import PIECE, content_id, contents
-from file_source import File, Source, ask, half_fetched, send, stored
+from file_source import File, FileSource, ask, half_fetched, send, stored
 from file_versions import MB, limited_line, write
 from journal_host import overwrite
 from net import holds, wait_until
@@ -23,7 +23,7 @@ DAY = 86400
 
 def replace_without_content(net, host, old, version=1 << 50):
     """Announces a new version of the file, which nobody has. Returns it and its source."""
-    new, source = File(), Source(net, host)
+    new, source = File(), FileSource(net, host)
     new.key = old.key
     # Ends the exchange of values too, for which a download would spend its whole --wait.
     write(source, old.key, f" {new.ref}", version, round=1)
@@ -59,7 +59,7 @@ def test_a_deletion_or_a_lack_of_room_removes_the_old_content(net, whole, end):
     host.wait_status(files_bytes=2 * old.size)
     if end == "room":
         other = File()
-        Source(net, host, other).announce(other)
+        FileSource(net, host, other).announce(other)
         other.arrives(host)
         assert not old.path(host).exists()
     else:
@@ -211,10 +211,10 @@ def test_a_deleted_release_is_a_version_of_the_next_one_of_its_target(net):
 def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net, interrupted):
     host, old, new = single(net), File(), File()
     old.key, new.key = (f"file~seedpeer.deploy.content.app.{serial}" for serial in (1, 2))
-    source = Source(net, host, old).announce(old)
+    source = FileSource(net, host, old).announce(old)
     old.arrives(host)
     source.link.close()
-    source = Source(net, host)
+    source = FileSource(net, host)
     write(source, old.key, "", 2 if interrupted else 1 << 50)
     source.link.ping()
     if interrupted:
@@ -222,7 +222,7 @@ def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net, int
     holds(old.path(host).exists, 1)
     if interrupted:
         host.succeeds("upload", "-", "other", "--confirm", input=b"is not held up")
-        source = Source(net, host)
+        source = FileSource(net, host)
     source.link.send_bytes(values_frame(new.record(), number=2 - interrupted, round=1))
     wait_until(new.path(host, ".part").exists)
     holds(old.path(host).exists, 1.2)
@@ -275,7 +275,7 @@ def test_old_content_stays_when_another_name_for_it_is_replaced(net):
     host.succeeds("put", "file~twin", "new", "--confirm")
     assert host.process.ends() == 0
     assert host.up().succeeds("download", old.key, "-", "--previous").stdout == old.data
-    write(Source(net, host), old.key, "", 1 << 51)
+    write(FileSource(net, host), old.key, "", 1 << 51)
     host.wait_status(files_bytes=len("new"))
 
 
@@ -346,7 +346,7 @@ def test_a_resumed_part_is_not_allocated_again(net):
         net.directory / "full.so",
         "#include <errno.h>\nint fallocate(void) { errno = ENOSPC; return -1; }\n"
         "int fallocate64(void) { return fallocate(); }")
-    Source(net, host.up(), file).announce(file)
+    FileSource(net, host.up(), file).announce(file)
     file.arrives(host)
 
 

@@ -17,7 +17,7 @@ from deadlines import run_into_deadline
 from journal_host import QUEUED, overwrite
 from local_host import KEY
 from net import PEER, wait_until
-from value_host import Accepted, Session, pair, short_path, single
+from value_host import AcceptedConn, Session, pair, short_path, single
 
 DATA = os.urandom(700000)
 T = 60
@@ -189,7 +189,7 @@ def test_progress_extends_the_wait_across_connections_and_an_old_daemon_is_named
         listener.settimeout(T)
         process = start(host, "get file~a --wait 5 2>said")
         for files in True, False:
-            with Accepted(listener) as connection:
+            with AcceptedConn(listener) as connection:
                 connection.recv()
                 connection.send_bytes(client.frame({**session.greeting.fields, "files": files}))
                 for _ in range(75 * files):

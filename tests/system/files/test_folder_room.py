@@ -6,7 +6,7 @@ import time
 
 import pytest
 from file_fleet import put
-from file_source import File, Source, file_of, send, stored
+from file_source import File, FileSource, file_of, send, stored
 from folder_index import index_of, part_name
 from net import wait_until
 from value_host import ValueHost, pair, single, values_frame
@@ -27,7 +27,7 @@ class Folder:
         return [part for part in self.parts if part.path(host).exists()]
 
 
-class Holder(Source):
+class Holder(FileSource):
     """It notes probes, and leaves them unanswered while `waiting` is a list."""
 
     def __init__(self, net, host, *files):

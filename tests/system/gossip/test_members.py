@@ -143,7 +143,7 @@ def test_bad_names_and_tags_are_refused_by_peer_and_seed(net, seed, key, value, 
         net.fake().register(seed.address, about=value if key == "name" else f" {value}")
 
 
-class Crowd:
+class IdleMembers:
     """Peers that only answer Liveliness, each at a loopback address of its own."""
 
     def __init__(self, count):
@@ -190,7 +190,7 @@ def test_twenty_of_three_thousand_die(many_files, net, figures):
     """Each peer is at two of three seeds, whose lists take several pages. Each death is reported
     to the first seed only."""
     net.start_seeds(3, seed__allow_foreign="yes", seed__period="1h", seed__dial_back="1m")
-    crowd = Crowd(3000)
+    crowd = IdleMembers(3000)
     net.fakes.append(crowd)
     names = {address: f"web-{i}" for i, address in enumerate(crowd.listeners)}
     for k, seed in enumerate(net.seeds):

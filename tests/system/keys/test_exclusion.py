@@ -8,7 +8,7 @@ import time
 
 import pytest
 from deploy_fleet import DEPLOY, SHORT_WAIT
-from exclusion import Site, assert_refusal, new_network_key, next_second
+from exclusion import ExclusionSite, assert_refusal, new_network_key, next_second
 from machine_helpers import NOBODY
 from net import holds, ms, wait_until
 from procfs import thread_names
@@ -16,7 +16,7 @@ from procfs import thread_names
 
 @pytest.mark.sanitize
 def test_the_lost_machine_neither_reads_nor_writes(net):
-    site = Site(net, "alpha", "lost", "shop")
+    site = ExclusionSite(net, "alpha", "lost", "shop")
     alpha, lost, shop = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     assert alpha.key() == shop.key() != lost.key() == site.first_key
@@ -26,7 +26,7 @@ def test_the_lost_machine_neither_reads_nor_writes(net):
 @pytest.mark.slow
 @pytest.mark.sanitize
 def test_machines_that_were_off_return_with_and_without_refresh(net):
-    site = Site(net, "alpha", "careful", "hasty", "lost")
+    site = ExclusionSite(net, "alpha", "careful", "hasty", "lost")
     alpha, careful, hasty, lost = site.hosts
     careful.halt()
     hasty.halt()
@@ -49,7 +49,7 @@ def test_machines_that_were_off_return_with_and_without_refresh(net):
 
 @pytest.mark.slow
 def test_rekey_needs_no_poll_and_renews_the_files(net):
-    site = Site(net, "alpha", "shop", start=False, seed__period="1h")
+    site = ExclusionSite(net, "alpha", "shop", start=False, seed__period="1h")
     alpha, shop = site.hosts
     alpha.write("join", "\ufeff" + alpha.join_file(), 0o640)
     shop.write("join", "not ours\n")
@@ -70,7 +70,7 @@ def test_rekey_needs_no_poll_and_renews_the_files(net):
 
 @pytest.mark.slow
 def test_a_draft_is_signed_elsewhere_and_keep_undoes_its_exclusion(net):
-    site = Site(net, "alpha", "wronged")
+    site = ExclusionSite(net, "alpha", "wronged")
     alpha, wronged = site.hosts
     with site.unchanged():
         draft, rival = site.draft("exclude", "wronged"), site.draft("rekey")
@@ -90,7 +90,7 @@ def test_a_draft_is_signed_elsewhere_and_keep_undoes_its_exclusion(net):
 @pytest.mark.slow
 def test_the_output_of_machines(net):
     start_ms = int(time.time() * 1000)
-    site = Site(net, "alpha", "lost", "off")
+    site = ExclusionSite(net, "alpha", "lost", "off")
     alpha, lost, off = site.hosts
     off.halt()
     site.exclude("lost").expect("1 applied excluded absent")
@@ -129,7 +129,7 @@ def rotate_by_hand(site):
 
 @pytest.mark.slow
 def test_a_rotation_by_hand_works_before_a_notice_and_stays_after_one(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     alpha = site.first
     key = rotate_by_hand(site)
     site.rekey().expect("0 applied")
@@ -145,7 +145,7 @@ def test_a_rotation_by_hand_works_before_a_notice_and_stays_after_one(net):
 
 @pytest.mark.slow
 def test_the_key_arrives_during_a_release_and_without_a_daemon(net):
-    site = Site(net, "alpha", "busy", "down")
+    site = ExclusionSite(net, "alpha", "busy", "down")
     alpha, busy, down = site.hosts
     held = site.root / "held"
     target = site.target("app", reload=f"touch {held}; while test -e {held}; do sleep 0.1; done")
@@ -165,7 +165,7 @@ def test_the_key_arrives_during_a_release_and_without_a_daemon(net):
 
 @pytest.mark.slow
 def test_a_renamed_or_cloned_machine_gets_a_new_key(net):
-    site = Site(net, "alpha", "lost")
+    site = ExclusionSite(net, "alpha", "lost")
     alpha, lost = site.hosts
     stolen, since = lost.public_key(), next_second()
     image = shutil.copy(lost.directory / "machine-key", site.work)
@@ -194,7 +194,7 @@ def test_a_renamed_or_cloned_machine_gets_a_new_key(net):
 
 @pytest.mark.slow
 def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
-    site = Site(net, "alpha", "shop", start=False, seed__period=ms(50))
+    site = ExclusionSite(net, "alpha", "shop", start=False, seed__period=ms(50))
     alpha, shop = site.hosts
     limited = site.new_key("bob")
     for host in site.hosts:
@@ -238,7 +238,7 @@ def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
 
 def test_the_agent_does_not_make_its_daemon_count_the_machines(net):
     """On every machine at once, that can take a connection for each pair of them."""
-    host = Site(net, "alpha", start=False).first
+    host = ExclusionSite(net, "alpha", start=False).first
     host.start_seed()
     host.process = host.daemon(wait=False)
     wait_until(host.socket.exists, 20, "the daemon starts")

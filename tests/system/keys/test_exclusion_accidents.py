@@ -9,7 +9,7 @@ import time
 
 import pytest
 from deploy_fleet import SHORT_WAIT
-from exclusion import Site, new_network_key
+from exclusion import ExclusionSite, new_network_key
 from net import PEER, SLOW, ms, wait_until, within
 from proxy import Proxy
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_only_a_name_that_the_daemon_uses_replaces_the_machine_key(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     alpha = site.first
     key, config = alpha.public_key(), alpha.file("config.ini")
     renamed = config.replace("name = alpha", "name = beta")
@@ -33,7 +33,7 @@ def test_only_a_name_that_the_daemon_uses_replaces_the_machine_key(net):
 
 
 def test_a_machine_that_a_restored_server_does_not_know_can_be_kept(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     alpha = site.first
     site.rekey().expect("0 applied")
     shop = site.add("shop")
@@ -58,7 +58,7 @@ def test_a_machine_that_a_restored_server_does_not_know_can_be_kept(net):
 
 
 def test_a_key_that_is_newer_than_the_notice_is_up_to_date(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     alpha = site.first
     site.rekey().expect("0 applied")
     alpha.halt()
@@ -70,7 +70,7 @@ def test_a_key_that_is_newer_than_the_notice_is_up_to_date(net):
 
 
 def test_status_0_leaves_programs_their_second_to_read_the_key(net):
-    site = Site(net, "alpha", "beta", "shop")
+    site = ExclusionSite(net, "alpha", "beta", "shop")
     for _ in range(3):
         site.rekey().expect("0 applied applied applied")
         ended = time.time()
@@ -78,7 +78,7 @@ def test_status_0_leaves_programs_their_second_to_read_the_key(net):
 
 
 def test_a_replacement_under_an_excluded_name_is_not_cut_off_silently(net):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
     shop.halt()
     site.exclude("shop").expect("0 applied excluded")
@@ -93,7 +93,7 @@ def test_a_replacement_under_an_excluded_name_is_not_cut_off_silently(net):
 
 
 def test_a_client_waits_until_the_daemon_has_the_new_key(net):
-    alpha = Site(net, "alpha").first
+    alpha = ExclusionSite(net, "alpha").first
     alpha.kill_agent()
     alpha.write("key", new_network_key())
     client = net.start([*alpha.prefix, PEER, "put", "a", "1", "--wait", "30"], "client")
@@ -105,7 +105,7 @@ def test_a_client_waits_until_the_daemon_has_the_new_key(net):
 
 
 def test_a_newer_notice_that_cannot_be_verified_prevents_status_0(net):
-    site = Site(net, "alpha", "beta", seeds=2)
+    site = ExclusionSite(net, "alpha", "beta", seeds=2)
     alpha, beta = site.hosts
     signers = beta.file("signers")
     beta.write("signers", "", 0o644)
@@ -117,7 +117,7 @@ def test_a_newer_notice_that_cannot_be_verified_prevents_status_0(net):
 
 
 def test_an_agent_refuses_a_signed_notice_that_forgets_an_exclusion(net):
-    site = Site(net, "alpha", "shop", "lost")
+    site = ExclusionSite(net, "alpha", "shop", "lost")
     alpha, shop, _ = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     forgetful = site.sign(re.sub(r"(?m)^excluded .*\n", "", site.draft("rekey")))
@@ -130,7 +130,7 @@ def test_an_agent_refuses_a_signed_notice_that_forgets_an_exclusion(net):
 
 
 def test_a_download_that_breaks_off_prevents_status_0(net):
-    site = Site(net, "alpha", "beta", seeds=2, start=False)
+    site = ExclusionSite(net, "alpha", "beta", seeds=2, start=False)
     alpha, beta = site.hosts
     alpha.boot()
     beta.start_seed()  # it has no agent, and so gets no notice
@@ -150,7 +150,7 @@ def test_a_download_that_breaks_off_prevents_status_0(net):
 
 
 def test_a_machine_key_that_fails_during_a_download_leaves_the_known_machines(net):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     shop = site.hosts[1]
     wait_until(lambda: " alpha " in (shop.file("known-machines") or ""))
     shop.stop_agent()
@@ -173,7 +173,7 @@ def test_a_machine_key_that_fails_during_a_download_leaves_the_known_machines(ne
 
 
 def test_refresh_fails_on_a_machine_that_missed_a_rotation_by_hand(net):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
     site.rekey().expect("0 applied applied")
     for host in shop, alpha:
@@ -197,7 +197,7 @@ def lock_notice(host, files):
 
 
 def test_a_command_that_keeps_the_lock_stops_no_deployment(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     alpha = site.first
     notice = site.sign(site.draft("rekey"))
     with contextlib.ExitStack() as files:
@@ -212,7 +212,7 @@ def test_a_command_that_keeps_the_lock_stops_no_deployment(net):
 
 
 def test_a_command_that_cannot_get_the_lock_skips_no_notice(net):
-    site = Site(net, "alpha", "beta", seeds=2)
+    site = ExclusionSite(net, "alpha", "beta", seeds=2)
     alpha, beta = site.hosts
     rival = site.sign(site.draft("exclude", "alpha", on=beta))
     alpha.halt()
@@ -231,7 +231,7 @@ def test_a_command_that_cannot_get_the_lock_skips_no_notice(net):
 
 
 def test_root_stops_reading_an_overlong_answer(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     alpha = site.first
     alpha.stop_agent()
     path = alpha.socket.with_name("seed-verbose.sock")

@@ -4,24 +4,24 @@ Each rehearsal also checks the order of its syncs, renames and reports.
 """
 
 import pytest
-from exclusion_crashes import Rehearsal
+from exclusion_crashes import ExclusionRehearsal
 
 pytestmark = pytest.mark.slow
 
 
 def test_the_notice_of_an_interrupted_command_reaches_all(net):
-    rehearsal = Rehearsal(net, "command")
+    rehearsal = ExclusionRehearsal(net, "command")
     rename = rehearsal.renamed()["notice"]
     rehearsal.play("kill", rename)
     rehearsal.play("power", rename + 1)
 
 
 def test_an_agent_reports_a_key_only_when_it_is_durable(net):
-    rehearsal = Rehearsal(net, "shop")
+    rehearsal = ExclusionRehearsal(net, "shop")
     assert list(rehearsal.renamed()) == ["join", "key", "notice.next", "notice"]
     rehearsal.play("kill", rehearsal.renamed()["key"] + 1)
 
 
 def test_an_agent_reports_its_machine_key_only_when_it_is_durable(net):
-    rehearsal = Rehearsal(net, "enrollment")
+    rehearsal = ExclusionRehearsal(net, "enrollment")
     assert list(rehearsal.renamed())[:2] == ["machine-key", "machine-key.pub"]

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from deploy_fleet import SHORT_WAIT
-from exclusion import Site
+from exclusion import ExclusionSite
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES
 from net import PEER, free_port, holds, wait_until
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_mistakes_and_missing_agents_are_refused(net):
-    site = Site(net, "alpha", "lost", "shop")
+    site = ExclusionSite(net, "alpha", "lost", "shop")
     alpha, lost, shop = site.hosts
     site.assert_refused("no machine is named lots", "exclude", "lots", "--force")
     site.assert_refused("alpha is this machine", "exclude", "alpha", "--force")
@@ -43,7 +43,7 @@ def test_mistakes_and_missing_agents_are_refused(net):
 
 @only("0.7.0")
 def test_a_daemon_that_cannot_forget_prevents_status_0(net, released):  # noqa: F811
-    site = Site(net, "alpha", "lost", start=False)
+    site = ExclusionSite(net, "alpha", "lost", start=False)
     alpha, lost = site.hosts
     alpha.start_seed()
     alpha.process = alpha.daemon(program=str(released / "bin" / "peer"))
@@ -55,7 +55,7 @@ def test_a_daemon_that_cannot_forget_prevents_status_0(net, released):  # noqa: 
 
 @only("0.6.0")
 def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: F811
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     alpha.boot()
     shop.process = shop.daemon(program=str(released / "bin" / "peer"))
@@ -71,7 +71,7 @@ def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: 
 
 @pytest.mark.parametrize("obstacle", ["read-only", pytest.param("mount", marks=pytest.mark.hosts)])
 def test_a_key_file_that_cannot_be_replaced_is_refused(net, obstacle):
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     if obstacle == "mount" and subprocess.run(["unshare", "-m", "true"]).returncode != 0:
         pytest.skip("cannot mount here")
@@ -99,7 +99,7 @@ def test_a_key_file_that_cannot_be_replaced_is_refused(net, obstacle):
 
 
 def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     full = site.work / "full"  # the disks are full while this file exists
     env = preloaded("crash_shim", site.work) | {
@@ -127,7 +127,7 @@ def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
 
 
 def test_damaged_files_are_replaced(net):
-    site = Site(net, "alpha", "lost", "shop")
+    site = ExclusionSite(net, "alpha", "lost", "shop")
     alpha, lost, shop = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     notice, public = alpha.file("notice"), shop.public_key()
@@ -151,7 +151,7 @@ def test_damaged_files_are_replaced(net):
 
 
 def test_machine_keys_that_could_not_be_saved_are_learned_again_after_a_reload(net):
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     shop = site.hosts[1]
     obstacle = shop.directory / "known-machines.new"
     obstacle.mkdir()
@@ -166,7 +166,7 @@ def test_machine_keys_that_could_not_be_saved_are_learned_again_after_a_reload(n
 
 @pytest.mark.parametrize("trouble", ["frozen", "stubborn"])
 def test_a_local_daemon_with_the_old_key_prevents_status_0(net, trouble):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
     port = free_port(net.host)
     settings = {"peer.listen": f"{net.host}:{port}", "peer.name": "", "peer.state_dir": ""}

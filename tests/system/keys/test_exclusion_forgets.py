@@ -6,7 +6,7 @@ import time
 import pytest
 from deploy_fleet import SHORT_WAIT, Outcome
 from deploy_operator import signal_family
-from exclusion import Site, assert_refusal
+from exclusion import ExclusionSite, assert_refusal
 from machine_helpers import needs_root, ping
 from net import holds, wait_until
 
@@ -24,7 +24,7 @@ def traces(host, name):
                                    "frozen", "off"])
 def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
     """The command must not wait until the seeds have verified the machine."""
-    site = Site(net, "alpha", "beta", seeds=2, start=False, seed__verify_reply="1h")
+    site = ExclusionSite(net, "alpha", "beta", seeds=2, start=False, seed__verify_reply="1h")
     alpha, beta = site.hosts
     lost = site.add("aisle", peer__relay="yes" if state == "relayed" else "no")
     site.boot()
@@ -54,7 +54,7 @@ def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
 
 
 def test_a_seed_that_still_lists_the_machine_is_made_to_verify_it(net):
-    site = Site(net, "alpha", "lost")
+    site = ExclusionSite(net, "alpha", "lost")
     alpha, lost = site.hosts
     lost.stop_agent()
     command = "--to", alpha.port, "forget-excluded", "lost"
@@ -66,7 +66,7 @@ def test_a_seed_that_still_lists_the_machine_is_made_to_verify_it(net):
 
 
 def test_exclude_fails_if_it_cannot_forget(net):
-    site = Site(net, "alpha", "lost")
+    site = ExclusionSite(net, "alpha", "lost")
     signal_family(site.first.agent.pid, signal.SIGSTOP)
     try:
         outcome = site.exclude("lost", wait=SHORT_WAIT)
@@ -79,14 +79,14 @@ def test_exclude_fails_if_it_cannot_forget(net):
 
 
 def test_forget_says_that_the_machine_has_the_key(net):
-    site = Site(net, "alpha", "old")
+    site = ExclusionSite(net, "alpha", "old")
     site.hosts[1].halt()
     done = wait_until(lambda: (d := site.first.peer("forget", "old")).returncode == 0 and d, 20)
     assert b"still has the network key" in done.stderr and b"exclude" in done.stderr
 
 
 def test_a_refusal_starts_the_search_and_the_hint_does_not(net):
-    site = Site(net, "alpha", "shop", seed__period="1h")
+    site = ExclusionSite(net, "alpha", "shop", seed__period="1h")
     alpha, shop = site.hosts
     notice = site.sign(site.draft("rekey"))
     shop.peer("put", "seedpeer.deploy.notice", 2 ** 50)
@@ -101,7 +101,7 @@ def test_a_refusal_starts_the_search_and_the_hint_does_not(net):
 
 def test_a_machine_with_enough_links_notices_the_new_key_of_a_neighbor(net):
     """It has no reason to ask a seed, because the others keep their key and their links."""
-    site = Site(net, "alpha", *"bcdefgh", seed__period="1h")
+    site = ExclusionSite(net, "alpha", *"bcdefgh", seed__period="1h")
     alpha, *others = site.hosts
 
     def links(host):
@@ -120,7 +120,7 @@ def test_a_machine_with_enough_links_notices_the_new_key_of_a_neighbor(net):
 
 
 def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
-    site = Site(net, "alpha", "lost", seed__period="1h")
+    site = ExclusionSite(net, "alpha", "lost", seed__period="1h")
     alpha, lost = site.hosts
     site.exclude("lost").expect("0 applied excluded")
     time.sleep(8)
@@ -129,7 +129,7 @@ def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
 
 
 def test_a_date_alone_is_explained(net):
-    site = Site(net, "alpha", "shop", "lost")
+    site = ExclusionSite(net, "alpha", "shop", "lost")
     first_seen = time.gmtime(site.machines()["shop"]["since_ms"] / 1000)
     site.assert_refused("give the time too", "exclude", "lost",
                         since=time.strftime("%Y-%m-%d", first_seen))
@@ -137,7 +137,7 @@ def test_a_date_alone_is_explained(net):
 
 
 def test_a_signed_draft_may_pass_through_a_terminal(net):
-    site = Site(net, "alpha")
+    site = ExclusionSite(net, "alpha")
     signed_crlf = site.sign(site.draft("rekey").replace("\n", "\r\n"))
     assert_refusal(site.submit(signed_crlf), "line ends are CRLF")
     for change in lambda t: t.replace("\n", "\r\n"), str.rstrip, lambda t: t + " \n\n":
@@ -146,7 +146,7 @@ def test_a_signed_draft_may_pass_through_a_terminal(net):
 
 @needs_root
 def test_a_machine_with_a_read_only_configuration_says_so(net):
-    site = Site(net, "alpha", "shop", "lost")
+    site = ExclusionSite(net, "alpha", "shop", "lost")
     shop = site.hosts[1]
     shop.stop_agent()
     shop.enter = ["unshare", "-m", "sh", "-ec", f"""cd {shop.directory}; mount --bind agent agent

@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from exclusion import Site
+from exclusion import ExclusionSite
 from machine_helpers import AS_NOBODY, NOBODY, needs_root
 from net import BIN, wait_until
 from procfs import family
@@ -33,7 +33,7 @@ def give_to_nobody(*paths):
 
 
 def site_with_daemons_of_nobody(net):
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     for host in site.hosts:
         host.prefix = [*AS_NOBODY, "env", "-C", host.name,
                        "sh", "-c", 'exec "../${0##*/}" "$@"']

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 from api_host import ApiHost
-from exclusion import Site, next_second
+from exclusion import ExclusionSite, next_second
 from machine_helpers import gather, is_listed, machine, ping, switch_off
 from net import BIN, SLOW, freeze, wait_until
 from post_batches import collected
@@ -278,7 +278,7 @@ def test_both_ends_log_what_a_replaced_collector_lacks(net, count):
 
 @pytest.mark.slow
 def test_exclude_and_rekey_warn_of_a_taken_name_and_need_no_usable_list(net):
-    site = Site(net, "alpha", "beta", "lost")
+    site = ExclusionSite(net, "alpha", "beta", "lost")
     alpha, beta, lost = site.hosts
     reserve(alpha, "")
     stolen, since = lost.public_key(), next_second()

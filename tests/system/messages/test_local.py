@@ -175,7 +175,7 @@ def test_since_last_goes_on_with_and_without_the_daemon(net):
         assert (done.stdout, done.stderr) == (expected, b"")
 
 
-class Writer(threading.Thread):
+class LineWriter(threading.Thread):
     """Feeds a --send with some 2,000 numbered lines a second."""
 
     def __init__(self, sender):
@@ -207,7 +207,7 @@ class Writer(threading.Thread):
 def test_restarts_of_the_daemon_lose_and_repeat_nothing(net, end, figures, full):
     daemon, far = start(net)
     reader = pipeline(net, "--receive")
-    writer = Writer(pipeline(net, "--send", stdin=PIPE))
+    writer = LineWriter(pipeline(net, "--send", stdin=PIPE))
     restarts = 30 if full else 4
     for _ in range(restarts):
         wait_clients(net, daemon, 2)
@@ -242,7 +242,7 @@ def test_pipelines_go_on_by_themselves_when_the_daemon_stays_away(net):
     daemon, far = start(net)
     reader = pipeline(net, "--send", "--receive", "--wait", str(SLOW))
     # It joins after half of --wait, and has the other half to find a neighbor.
-    writer = Writer(pipeline(net, "--send", "--wait", str(8 * SLOW), stdin=PIPE))
+    writer = LineWriter(pipeline(net, "--send", "--wait", str(8 * SLOW), stdin=PIPE))
     wait_clients(net, daemon, 2)
     writer.wait_for(reader)
     daemon.kill()
@@ -268,7 +268,7 @@ def test_a_key_change_does_not_concern_the_pipelines(net):
     daemon, far = start(net)
     daemons = list(net.processes)
     reader = pipeline(net, "--receive")
-    writer = Writer(pipeline(net, "--send", stdin=PIPE))
+    writer = LineWriter(pipeline(net, "--send", stdin=PIPE))
     before = status(net, daemon)["keys"]
     for step, keys in enumerate([(old, new), (new, old), (new,)]):
         net.set_key(*keys)

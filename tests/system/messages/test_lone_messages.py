@@ -17,7 +17,7 @@ import pytest
 from journal_host import bulk, numbered, pair, single
 from local_helpers import Raw
 from local_host import KEY
-from lone_messages import EARLIER, Publisher, Reader, Scene, start_program, wait_idle
+from lone_messages import EARLIER, LonePublisher, LoneReader, Scene, start_program, wait_idle
 from net import SLOW, holds, ms, wait_until
 from timers import SlowClock
 
@@ -240,7 +240,7 @@ def test_the_flags_of_a_client_without_copies_are_ignored(net):
 def test_flush_does_not_wait_for_the_timers(net):
     """They take at least 40 ms, so repeating the measurement cannot hide them."""
     net.set_key(KEY)
-    publisher = Publisher(pair(net)[0])
+    publisher = LonePublisher(pair(net)[0])
     wait_until(lambda: publisher.call("median_flush_seconds", 5) < 0.02, 60, "a quick flush")
 
 
@@ -248,7 +248,7 @@ def test_flush_does_not_wait_for_the_timers(net):
 def test_deferred_messages_share_their_requests(net):
     net.set_key(KEY)
     host, other, _ = pair(net, log__level="debug")  # otherwise only some requests are logged
-    publisher = Publisher(host, settings={"log.level": "warn"})
+    publisher = LonePublisher(host, settings={"log.level": "warn"})
 
     def requests():
         return host.process.synced_log().count(f" out Liveliness {other.listen} ")
@@ -367,7 +367,7 @@ def test_libcrypto_takes_over_during_a_large_burst(net):
                 for machine in (host, other)]
     net.set_key(KEY)
     host, other, _ = pair(net)
-    reader, lines = Reader(other), bulk(400)
+    reader, lines = LoneReader(other), bulk(400)
     other.wait_clients(1)
     host.send(lines[:20])
     reader.wait_count(20)

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from deploy_fleet import Fleet
+from deploy_fleet import DeployFleet
 from file_fleet import put
 from machine_helpers import gather, machine
 from net import wait_until
@@ -63,7 +63,7 @@ def test_a_flood_of_small_messages_is_named_across_restarts(net):
 
 @pytest.mark.slow
 def test_check_remarks_on_the_fullest_quota_and_still_succeeds(net):
-    fleet = Fleet(net, "a", "b", settings={"b": {"store__files_quota": "1M"}})
+    fleet = DeployFleet(net, "a", "b", settings={"b": {"store__files_quota": "1M"}})
     a, b = fleet.hosts
 
     def remarks():

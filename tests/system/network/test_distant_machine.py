@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.hosts,
 def test_slow_is_not_reported_as_absent_queued_or_dead(net):
     with shops(net, 1, 0) as (network, servers, _):
         servers[0].prepare("put", "greeting", "hello")
-        edge = bad_days_fleet.Machine(net, network, len(servers), "edge")
+        edge = bad_days_fleet.HookedHost(net, network, len(servers), "edge")
         network.delay_line(edge.number, 550, loss_percent=0)
         edge.up()
 
@@ -47,7 +47,7 @@ def test_distance_adds_no_wait_for_those_who_cannot_answer(net):
         assert edge.run(*words).returncode == 0
         return time.monotonic() - began
     with shops(net, 1, 0) as (network, servers, _):
-        edge = bad_days_fleet.Machine(net, network, len(servers), "edge")
+        edge = bad_days_fleet.HookedHost(net, network, len(servers), "edge")
         network.delay_line(edge.number, 500, loss_percent=0)
         edge.up()
         wait_until(lambda: edge.status()["machines"] == 4, 60)
@@ -64,7 +64,7 @@ def test_distance_adds_no_wait_for_those_who_cannot_answer(net):
 
 def test_a_laptop_notices_that_its_line_has_become_long(net):
     with shops(net, 1, 0) as (network, servers, _):
-        laptop = bad_days_fleet.Machine(net, network, len(servers), "laptop")
+        laptop = bad_days_fleet.HookedHost(net, network, len(servers), "laptop")
         # As in a large network, it does not ask the seeds for more neighbors.
         laptop.configure({"liveness.interval": "1s", "peer.remember": "no",
                           "overlay.repair": "1h", "overlay.repair_max": "1h"})

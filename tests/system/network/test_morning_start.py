@@ -27,7 +27,7 @@ def test_the_first_read_is_current_although_the_router_has_to_be_discovered(net)
 
 def test_the_first_read_awaits_slow_servers_once_a_seed_has_answered(net):
     with shops(net, 1, 0) as (network, servers, _):
-        edge = bad_days_fleet.Machine(net, network, len(servers), "edge")
+        edge = bad_days_fleet.HookedHost(net, network, len(servers), "edge")
         edge.configure({"overlay.dial_timeout": "30s"})
         servers[0].prepare("put", "price", "1")
         edge.up()

@@ -4,7 +4,7 @@ import socket
 
 import client
 import pytest
-from deploy_lifeline import ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, Site, firewall
+from deploy_lifeline import ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, LifelineSite, firewall
 from hosts import ROUTER
 from net import SEED, wait_until
 from routers import all_answer
@@ -14,7 +14,7 @@ RELAYED = ALL_WORK | {"direct": False}
 REJECT = "reject with tcp reset"
 
 
-class Cloud(Site):
+class CloudSite(LifelineSite):
     """Both servers are behind 1:1 NAT."""
 
     def start(self):
@@ -40,7 +40,7 @@ def switch(machine):
 @pytest.mark.hosts
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [1, 2])
-@pytest.mark.parametrize("place", [Site, Cloud])
+@pytest.mark.parametrize("place", [LifelineSite, CloudSite])
 def test_another_machine_tests_the_port_of_a_running_seed(net, place, seeds):
     with place(net, seeds) as site:
         alpha, beta, gamma = site.machines
@@ -61,7 +61,7 @@ def test_another_machine_tests_the_port_of_a_running_seed(net, place, seeds):
 @pytest.mark.slow
 @pytest.mark.parametrize("witness", ["seed", "relayed neighbor"])
 def test_one_witness_is_needed_and_suffices(net, witness):
-    with Cloud(net, 2 if witness == "seed" else 1) as site:
+    with CloudSite(net, 2 if witness == "seed" else 1) as site:
         alpha, beta, gamma = site.machines
         beta.down()
         if witness == "seed":
@@ -74,7 +74,7 @@ def test_one_witness_is_needed_and_suffices(net, witness):
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_a_witness_dials_neither_its_own_seed_nor_without_a_key_a_third_host(net, monkeypatch):
-    with Site(net, 1) as site:
+    with LifelineSite(net, 1) as site:
         beta = site.machines[1]
         own, third = f"{site.hosts.address(1)}:5400", net.seeds[0]
         assert "seed_open" not in client.request(third, "Get Peer List", test_seed=third).fields
@@ -93,7 +93,8 @@ def test_a_witness_dials_neither_its_own_seed_nor_without_a_key_a_third_host(net
 @pytest.mark.hosts
 @pytest.mark.slow
 @pytest.mark.parametrize("place, seeds, verdict", [
-    (Site, 1, REJECT), (Site, 2, "drop"), (Cloud, 1, "drop"), (Cloud, 2, REJECT)])
+    (LifelineSite, 1, REJECT), (LifelineSite, 2, "drop"),
+    (CloudSite, 1, "drop"), (CloudSite, 2, REJECT)])
 def test_a_running_daemon_becomes_relayed_on_request(net, place, seeds, verdict):
     with place(net, seeds, agents=True) as site:
         alpha, beta, _ = site.machines
@@ -113,7 +114,7 @@ def test_a_running_daemon_becomes_relayed_on_request(net, place, seeds, verdict)
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_the_own_seed_of_a_relayed_daemon_is_not_another_machine(net):
-    with Cloud(net, 1) as site:
+    with CloudSite(net, 1) as site:
         alpha, beta, gamma = site.machines
         switch(alpha)
         refuse(site, alpha, f"iifname wire tcp dport {{ {PEER_PORT}, {SEED_PORT} }}")
@@ -130,7 +131,7 @@ def test_the_own_seed_of_a_relayed_daemon_is_not_another_machine(net):
 @pytest.mark.slow
 @pytest.mark.parametrize("setting", ["store.use_relay", "peer.advertise"])
 def test_the_settings_can_forbid_the_switch(net, setting):
-    with Site(net, 1) as site:
+    with LifelineSite(net, 1) as site:
         beta = site.machines[1]
         assert beta.run("--to", str(beta.port), "reach", "relays").returncode == 2
         assert not beta.is_relayed()
@@ -144,7 +145,7 @@ def test_the_settings_can_forbid_the_switch(net, setting):
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_a_seed_on_the_same_host_proves_no_outbound_connection(net):
-    with Site(net, 1) as site:
+    with LifelineSite(net, 1) as site:
         alpha, _, relayed = site.machines
         relayed.down()  # the local seed would relay a connection to it
         assert site.probe(alpha)["outbound"]

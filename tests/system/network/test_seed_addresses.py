@@ -17,7 +17,7 @@ def ipv6(i):
     return f"2001:db8::{i + 1}"
 
 
-class Site:
+class NamedSeedsSite:
     """Three servers with seeds, and a relayed shop, which has a hosts file of its own."""
 
     def __init__(self, net, network):
@@ -76,7 +76,7 @@ class Site:
 @pytest.fixture
 def site(net):
     with bad_days_fleet.network(net) as network:
-        yield Site(net, network)
+        yield NamedSeedsSite(net, network)
 
 
 @pytest.mark.parametrize("one_name", [False, True])

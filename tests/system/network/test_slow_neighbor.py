@@ -20,7 +20,7 @@ def test_a_stream_of_three_stores_reaches_a_slow_neighbor_whole(net):
             machine.up()
         wait_until(lambda: server.status().get("neighbors") == 2, what="both tills are linked")
         bulk.limit_line(slow, "24mbit")
-        messages = bulk.Messages(machines, bulk.THREE_STORES, "stream")
+        messages = bulk.BulkMessages(machines, bulk.THREE_STORES, "stream")
         messages.send(server)
         messages.wait_whole(machines)
         messages.wait_sent()

@@ -6,7 +6,7 @@ import signal
 
 import client
 import pytest
-from exclusion import Site
+from exclusion import ExclusionSite
 from machine_helpers import gather, machine, switch_off
 from net import freeze, wait_until
 from post_batches import collected
@@ -89,7 +89,7 @@ def test_a_lost_connection_shrinks_only_a_large_batch(pair, size, batches):
 
 @pytest.mark.slow
 def test_a_queue_outlasts_a_rekey_and_a_new_name(net):
-    site = Site(net, "office", "shop")
+    site = ExclusionSite(net, "office", "shop")
     office, shop = site.hosts
     post(shop, "a")
     site.rekey().expect("0 applied applied")

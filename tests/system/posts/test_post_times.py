@@ -17,7 +17,7 @@ import pytest
 from journal_host import bulk, numbered
 from machine_helpers import as_input
 from net import PEER, freeze, wait_until
-from posting_shop import WAIT, Shop
+from posting_shop import WAIT, PostingShop
 from shifted_clock import ShiftedClock
 
 POST = ("post", "log", "--machine=office", *WAIT)
@@ -25,7 +25,7 @@ POST = ("post", "log", "--machine=office", *WAIT)
 
 @pytest.fixture
 def shop(net):
-    return Shop(net)
+    return PostingShop(net)
 
 
 def now_ms():

@@ -10,7 +10,7 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from api_host import (AUTH, MESSAGES, NGINX, TOKEN, ApiHost, Stream, alone, documented_proxy,
+from api_host import (AUTH, MESSAGES, NGINX, TOKEN, ApiHost, EventStream, alone, documented_proxy,
                       examples, linked)
 from build_helpers import ROOT
 from journal_host import JournalHost, numbered
@@ -236,7 +236,7 @@ def test_the_documented_proxy_only_reads_and_lets_a_browser_retry(net):
             return response.status, response.getheader("Content-Type"), response.read()
     for headers in {}, browser:
         with host.request("GET", MESSAGES, None, headers) as response:
-            assert Stream(response).next()["data"] == "hello"
+            assert EventStream(response).next()["data"] == "hello"
         assert answer("POST", MESSAGES, headers)[0] == 403
         assert answer("GET", "/v1/other", headers)[:2] == (404, "application/json")
     host.down()

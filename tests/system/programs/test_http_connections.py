@@ -7,7 +7,7 @@ from pathlib import Path
 
 import procfs
 import pytest
-from api_host import AUTH, MESSAGES, TOKEN, ApiHost, Stream, alone
+from api_host import AUTH, MESSAGES, TOKEN, ApiHost, EventStream, alone
 from net import SLOW, holds, wait_until
 
 VALUES = "/v1/values?follow=yes"
@@ -100,7 +100,7 @@ def idle_stream(api, path, half_closed=False):
             sock.shutdown(socket.SHUT_WR)
         with http.client.HTTPResponse(sock) as response:
             response.begin()
-            stream = Stream(response)
+            stream = EventStream(response)
             assert stream.event() == {}
             yield stream, sock
 

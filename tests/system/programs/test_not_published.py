@@ -18,7 +18,7 @@ T = 60
 STORE = 16  # messages; publishers wait while half of them are unacknowledged
 
 
-class Neighbor(client.FakePeer):
+class WithholdingNeighbor(client.FakePeer):
     """Gets every message, but acknowledges none until `resume`."""
 
     def __init__(self, net, host):
@@ -56,7 +56,7 @@ def scene(net):
     host.configure(PATIENT)
     host.up()
     wait_until(net.known)
-    return host, Neighbor(net, host)
+    return host, WithholdingNeighbor(net, host)
 
 
 @pytest.fixture
@@ -135,7 +135,7 @@ def test_the_library_without_a_neighbor(net, seedpeer, monkeypatch):
     monkeypatch.chdir(host.directory)
     with seedpeer.Peer({"wait": T, "receive": False}) as peer:
         wait_until(is_refused)
-        Neighbor(net, host).resume()
+        WithholdingNeighbor(net, host).resume()
         peer.publish("last")
     assert not set(host.texts()) & set(refused)
 

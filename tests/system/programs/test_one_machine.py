@@ -235,7 +235,7 @@ def test_a_change_of_keys_ends_the_askers_connection(net, open_peer):
 
 # --- the asker, with an office that follows a script
 
-class Office(client.FakePeer):
+class ScriptedOffice(client.FakePeer):
     """Each Query takes the next step: an Answer's fields, or None to close the connection."""
 
     def __init__(self, net):
@@ -268,7 +268,7 @@ def scripted(net, open_peer):
     """An office, and a program that has asked it once, and so knows its address."""
     net.start_seeds(1, seed__period="10m")
     peer = open_peer(gather(net, machine(net, "till"))[0])
-    office = Office(net)
+    office = ScriptedOffice(net)
     assert sell(peer) == ["ok"]
     office.heard.clear()
     return office, peer
@@ -324,7 +324,7 @@ def test_the_office_gets_no_more_time_than_the_caller_has(scripted):
 
 def test_all_finds_a_namesake_of_which_the_office_does_not_know(net, scripted):
     _, peer = scripted
-    Office(net)
+    ScriptedOffice(net)
     assert sell(peer, all=True) == ["ok", "ok"]
 
 
@@ -333,7 +333,7 @@ def test_an_older_office_is_asked_once_the_seeds_confirm_it(net, scripted):
     office.unique = False
     assert sell(peer) == ["ok"] and office.heard == ["Liveliness", "Query"]
     assert office.link.wait_end()
-    Office(net)
+    ScriptedOffice(net)
     wait_until(lambda: sell(peer) == ["ok", "ok"])
 
 

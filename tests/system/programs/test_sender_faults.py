@@ -11,7 +11,7 @@ from net import wait_until
 T = 60
 
 
-class Till:
+class NumberingTill:
     def __init__(self, host, peer):
         self.host, self.peer = host, peer
         self.log = host.journal.with_name("sender-till.log")
@@ -55,7 +55,7 @@ def open_till(net, seedpeer, monkeypatch):
     def start(scene, **settings):
         host, other, *_ = scene(net, faulty_disk=True, store__sync="1h", **settings)
         monkeypatch.chdir(host.directory)
-        till = Till(host, peers.enter_context(seedpeer.Peer({"receive": "no"})))
+        till = NumberingTill(host, peers.enter_context(seedpeer.Peer({"receive": "no"})))
         till.sell(1)
         return till, other
     with contextlib.ExitStack() as peers:

@@ -4,7 +4,7 @@ import shutil
 
 import chain
 import pytest
-from chain import Shop
+from chain import TillAndOffice
 from net import holds, wait_until
 
 pytestmark = pytest.mark.usefixtures("seedpeer")
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("seedpeer")
 @pytest.fixture
 def shop(net):
     with chain.programs_end(net):
-        yield Shop(net)
+        yield TillAndOffice(net)
 
 
 def test_it_sells_offline_and_delivers_later(net, shop):

@@ -2,7 +2,7 @@
 
 import chain
 import pytest
-from chain import Shop
+from chain import TillAndOffice
 from machine_helpers import is_listed, machine, switch_off
 from net import wait_until
 from owners import OFFICE, entrust
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("seedpeer")
 @pytest.fixture
 def shop(net):
     with chain.programs_end(net):
-        yield Shop(net)
+        yield TillAndOffice(net)
 
 
 def start_namesake(net, queries):

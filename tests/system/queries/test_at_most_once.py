@@ -27,7 +27,7 @@ def cut_short(link):
     link.finish()
 
 
-class Member(client.FakePeer):
+class FlakyAnswerer(client.FakePeer):
     """Answers each query with `ok`, except that `mishap(link)` replaces the next answer."""
 
     def __init__(self, net, name):
@@ -56,7 +56,7 @@ class Member(client.FakePeer):
             super().answer(link, got)
 
 
-class Till:
+class AskingTill:
     """A machine, and its ways to ask. Each returns the result of the first machine, or None if
     the daemon gave no answer."""
 
@@ -98,7 +98,7 @@ def scene(net, seedpeer, monkeypatch):
     net.start_seeds(1, seed__period="10m", overlay__dial_timeout="30s")
     host, = gather(net, machine(net, "till", ApiHost, http__queries="yes"))
     monkeypatch.chdir(host.directory)
-    return Till(host, seedpeer), Member(net, "office"), Member(net, "depot")
+    return AskingTill(host, seedpeer), FlakyAnswerer(net, "office"), FlakyAnswerer(net, "depot")
 
 
 def ways(*rows):

@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from build_helpers import once
-from deploy_fleet import Fleet
-from exclusion import Site
+from deploy_fleet import DeployFleet
+from exclusion import ExclusionSite
 from local_host import OBEY_FILE_MODES
 from net import BIN, PEER, SEED, SLOW, free_port, wait_until
 
@@ -132,7 +132,7 @@ def test_setup_is_not_overridden(net):
 
 @pytest.mark.slow
 def test_root_refuses_what_others_can_change(net):
-    fleet = Fleet(net, "alpha")
+    fleet = DeployFleet(net, "alpha")
     folder = drop(fleet.first.directory, {"a.ini": "", "README": ""})
     for path in folder, folder / "a.ini":
         path.chmod(0o1775)
@@ -143,7 +143,7 @@ def test_root_refuses_what_others_can_change(net):
 
 @pytest.mark.slow
 def test_a_release_changes_the_tags_that_selected_the_machine(net):
-    fleet = Fleet(net, "alpha", settings={"alpha": {"peer__tags": "role=old"}})
+    fleet = DeployFleet(net, "alpha", settings={"alpha": {"peer__tags": "role=old"}})
     source = drop(fleet.work, {"a.ini": "[peer]\ntags = role=new\n"})
     stop, go = fleet.work / "stop", fleet.work / "go"
     target = fleet.target("settings", path=fleet.first.directory / "config.ini.d", tags="role=old",
@@ -161,7 +161,7 @@ def test_a_release_changes_the_tags_that_selected_the_machine(net):
 
 @pytest.mark.slow
 def test_both_processes_of_the_agent_notice_an_edit(net):
-    alpha = Site(net, "alpha").first
+    alpha = ExclusionSite(net, "alpha").first
     for text in "", "[log]\nlevel = debug\n":
         starts = alpha.agent.err().count("is ready")
         drop(alpha.directory, {"a.ini": text})

@@ -6,9 +6,9 @@ import threading
 import time
 
 import pytest
-from exclusion import Site, new_network_key
+from exclusion import ExclusionSite, new_network_key
 from net import PEER, free_port, wait_until, within
-from new_machine import Machine, address, version_1
+from new_machine import NewMachine, address, version_1
 
 
 def join_file(key, *seeds):
@@ -28,7 +28,7 @@ def assert_update_refused(host, text, cause):
 
 def lone_seed(net):
     """Returns a machine whose seed runs, and one that has the same key and runs nothing."""
-    site = Site(net, "alpha", "shop", start=False)
+    site = ExclusionSite(net, "alpha", "shop", start=False)
     site.first.start_seed()
     return site.hosts
 
@@ -63,7 +63,7 @@ def dropping_seed(stack):
 
 
 def newcomer(net, seeds):
-    machine = Machine(net, "m")
+    machine = NewMachine(net, "m")
     machine.home.mkdir()
     machine.config.write_text(
         "[seeds]\n" + "".join(f"node{i} = {seed}\n" for i, seed in enumerate(seeds, 1)) +
@@ -103,7 +103,7 @@ def test_join_awaits_the_refusal_of_a_seed_that_is_slow_to_connect(net):
 @pytest.mark.slow
 @pytest.mark.sanitize
 def test_update_repairs_a_running_machine_with_an_old_key_seed_and_notice(net):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
     site.rekey().expect("0 applied applied")
     shop.halt()
@@ -123,7 +123,7 @@ def test_update_repairs_a_running_machine_with_an_old_key_seed_and_notice(net):
 
 @pytest.mark.slow
 def test_a_seed_that_keeps_the_old_key_does_not_win_a_machine_back(net):
-    site = Site(net, "alpha", "lost", "shop", seeds=2)
+    site = ExclusionSite(net, "alpha", "lost", "shop", seeds=2)
     _, _, shop = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     old = join_file(site.first_key, *net.seeds)
@@ -136,7 +136,7 @@ def test_a_seed_that_keeps_the_old_key_does_not_win_a_machine_back(net):
 @pytest.mark.slow
 @pytest.mark.parametrize("with_notice", [False, True])
 def test_refresh_fails_while_the_seeds_refuse_the_key(net, with_notice):
-    site = Site(net, "alpha", "shop")
+    site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
     if with_notice:
         site.rekey().expect("0 applied applied")

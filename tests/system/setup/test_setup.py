@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from net import PEER, wait_until
-from new_machine import HOST, Machine, address, version_1
+from new_machine import HOST, NewMachine, address, version_1
 
 KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 SAMPLE = (Path(__file__).parents[3] / "config.ini").read_text().replace(
@@ -17,11 +17,11 @@ SAMPLE = (Path(__file__).parents[3] / "config.ini").read_text().replace(
 
 @pytest.fixture
 def machine(net):
-    return Machine(net, "ann's pc")
+    return NewMachine(net, "ann's pc")
 
 
 def test_the_printed_commands_start_a_network(net, machine):
-    other = Machine(net, "b")
+    other = NewMachine(net, "b")
     printed = machine.set_up("--init", address()) + other.set_up("--join", machine.join)
     assert [path.stat().st_mode & 0o777 for path in (machine.key, machine.join)] == [0o600] * 2
     seed, first, _, second = (shlex.split(line.replace("</dev/null", ""))[:-1]
@@ -46,7 +46,7 @@ def test_a_user_gets_files_of_their_own(net):
 
 @pytest.mark.slow
 def test_each_machine_gets_its_own_tags(net, machine):
-    web, plain = Machine(net, "web"), Machine(net, "plain")
+    web, plain = NewMachine(net, "web"), NewMachine(net, "plain")
     machine.set_up("init", address(), "--tag", "role=db")
     web.refuses("a key and a value", "join", machine.join, "--tag", "web", status=2)
     web.set_up("join", machine.join, "--tag", "role=web", "--tag", "zone=b")
@@ -155,7 +155,7 @@ def test_two_setups_of_one_user_share_no_state(machine):
 @pytest.mark.sanitize
 def test_update_changes_only_the_seeds(net, machine):
     kept, dropped, new = address(), address(), address()
-    other = Machine(net, "b")
+    other = NewMachine(net, "b")
     machine.set_up("--init", f"{kept},{dropped}")
     other.set_up("--join", machine.join, "--update")  # not set up yet
     for each, options in [(machine, ["--init", kept, new]), (other, ["--join", machine.join])]:

@@ -31,7 +31,7 @@ runs_doctor = pytest.mark.skipif(
     reason="switching to the user seedpeer needs root")
 
 
-class Machine:
+class ServiceMachine:
     """Each command gets new namespaces; the files last."""
 
     def __init__(self, net, name, *addresses, **interfaces):
@@ -86,7 +86,7 @@ def namespaces():
 
 
 def test_a_replaced_seed_stops_and_its_successor_starts(net):
-    alpha, gamma, delta = (Machine(net, f"m{i}", f"10.77.0.{i}") for i in (1, 3, 4))
+    alpha, gamma, delta = (ServiceMachine(net, f"m{i}", f"10.77.0.{i}") for i in (1, 3, 4))
     alpha.run(PEER, "--init", "alpha,beta,gamma")
     assert alpha.calls == ["enable seed@node1", "restart seed@node1",
                            "enable peer@any", "restart peer@any"]
@@ -104,7 +104,7 @@ def test_a_replaced_seed_stops_and_its_successor_starts(net):
 
 
 def test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off(net):
-    machine = Machine(net, "m", "10.77.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha:6000", "beta:6000")
     before = machine.config()
     reasons = {"127.0.0.1": "loopback", "alpha:4000": "ports"}
@@ -117,7 +117,7 @@ def test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off(
 
 
 def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
-    machine = Machine(net, "m", "10.77.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
     (machine.files / "config.ini.d").mkdir()
     (machine.files / "config.ini.d/a.ini").touch()
@@ -132,7 +132,7 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
 @pytest.mark.root
 @runs_doctor
 def test_a_join_that_changes_the_key_restarts_the_services(net):
-    machine, other = Machine(net, "m", "10.77.0.1"), Machine(net, "n", "10.77.0.1")
+    machine, other = ServiceMachine(net, "m", "10.77.0.1"), ServiceMachine(net, "n", "10.77.0.1")
     for each in machine, other:
         each.run(PEER, "--init", "alpha")
     script = f"""cd /etc/seedpeer; {SEED} -c config.ini node1 </dev/null & trap "kill $!" EXIT
@@ -148,13 +148,14 @@ def test_a_join_that_changes_the_key_restarts_the_services(net):
 @pytest.mark.root
 @runs_doctor
 def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
-    machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1", wg="10.79.0.1")
+    machine = ServiceMachine(net, "m", "10.0.2.15",
+                             docker0="172.17.0.1", lan="10.77.0.1", wg="10.79.0.1")
     assert "advertised as 10.77.0.1:4000" in machine.run(PEER, "--init", "own")
     assert "advertise" not in machine.config()
 
 
 def test_an_enabled_seed_with_a_translated_address_is_recognized(net):
-    machine = Machine(net, "m", "192.168.1.1")
+    machine = ServiceMachine(net, "m", "192.168.1.1")
     init = "sh", "-c", 'echo 0 >/proc/sys/net/ipv4/ip_nonlocal_bind; exec "$0" init "$@"', PEER
     assert "ip_nonlocal_bind" in machine.run(PEER, "init", "beta", "--here", "beta", status=78)
     machine.run(*init, "alpha", "beta", "--here", "beta")
@@ -167,7 +168,7 @@ def test_an_enabled_seed_with_a_translated_address_is_recognized(net):
 
 
 def test_listen_chooses_among_several_addresses(net):
-    machine = Machine(net, "m", "10.77.0.1", "10.78.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1", "10.78.0.1")
     machine.run(PEER, "--init", "own", "--listen", "10.78.0.1:4000")
     assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
 
@@ -175,7 +176,7 @@ def test_listen_chooses_among_several_addresses(net):
 @pytest.mark.root
 @runs_doctor
 def test_check_and_doctor_read_the_files_of_the_units(net):
-    machine = Machine(net, "m", "10.77.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
     peer, seed = machine.files / "peer-any.env", machine.files / "seed-node1.env"
     peer.write_text("SEEDPEER_HTTP_LISTEN=127.0.0.1:9464\n")
@@ -195,7 +196,7 @@ def test_check_and_doctor_read_the_files_of_the_units(net):
 @pytest.mark.root
 @runs_doctor
 def test_check_as_root_refuses_a_drop_in_that_the_service_cannot_read(net):
-    machine = Machine(net, "m", "10.77.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1")
     (machine.root / "etc/passwd").write_text("seedpeer:x:990:990::/:/bin/false\n")
     machine.run(PEER, "--init", "alpha")
     (machine.files / "config.ini.d").mkdir(0o700)
@@ -203,7 +204,7 @@ def test_check_as_root_refuses_a_drop_in_that_the_service_cannot_read(net):
 
 
 def test_purge_leaves_the_key_and_says_so(net):
-    machine = Machine(net, "m", "10.77.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
     (machine.files / "config.ini.d").mkdir()
     for name in ("machine-key", "machine-key.pub", "notice", "notice.lock", "notice.next",
@@ -215,7 +216,7 @@ def test_purge_leaves_the_key_and_says_so(net):
 
 
 def test_an_upgrade_stops_no_service_and_resumes_the_move_out_of_private(net):
-    machine = Machine(net, "m", "10.77.0.1")
+    machine = ServiceMachine(net, "m", "10.77.0.1")
     units = "seedpeer-peer@any.service seedpeer-seed@node1.service"
     for name, script in (("systemd-sysusers", ""), ("systemctl", f"""case $1 in
             list-units) echo "$*" | grep -q 'state=active,.*failed' &&

@@ -23,7 +23,7 @@ def network(net):
         yield created
 
 
-class Machine:
+class NatMachine:
     def __init__(self, net, name, prefix, names=NAMES):
         self.net, self.name, self.home = net, name, net.directory / name
         self.home.mkdir()
@@ -53,20 +53,20 @@ class Machine:
 @pytest.fixture
 def server(net, network):
     """A machine behind the router 10.77.0.1, which forwards the seed's port from outside."""
-    machine = Machine(net, "server", network.add_behind(0))
+    machine = NatMachine(net, "server", network.add_behind(0))
     network.forward_port(0, 5345)
     return machine
 
 
 def join(net, network, server):
-    other = Machine(net, "other", network.prefix(1))
+    other = NatMachine(net, "other", network.prefix(1))
     other.run("join", server.home / "join")
     return other
 
 
 def test_setup_detects_the_seed_that_leads_here(net, network):
     network.put_in_cloud([0])
-    server = Machine(net, "server", network.prefix(0))
+    server = NatMachine(net, "server", network.prefix(0))
     said = server.run("init", "beta", "alpha")
     assert "node2 &" in said and "node1" not in said
     other = join(net, network, server)
@@ -76,7 +76,7 @@ def test_setup_detects_the_seed_that_leads_here(net, network):
 
 
 def test_the_own_outdated_seed_does_not_prevent_a_repair(net, network):
-    server = Machine(net, "server", network.prefix(0))
+    server = NatMachine(net, "server", network.prefix(0))
     server.run("init", "alpha", "beta")
     other = join(net, network, server)
     other.start(SEED, "node2")
@@ -85,7 +85,7 @@ def test_the_own_outdated_seed_does_not_prevent_a_repair(net, network):
     server.start(SEED, "node1")
     server.wait_for("ok     seed node1", "doctor")
     other.wait_for("ok     seed node2", "doctor")
-    stranger = Machine(net, "stranger", network.prefix(0))
+    stranger = NatMachine(net, "stranger", network.prefix(0))
     stranger.run("init", "alpha:6000")
     stranger.start(SEED, "node1")
     stranger.wait_for("ok     seed node1", "doctor")
@@ -155,7 +155,7 @@ assert "@seedpeer-seed-" not in open("/proc/net/unix").read()"""
 
 
 def test_a_single_seed_follows_a_late_or_new_address(net, network):
-    alpha = Machine(net, "alpha", network.prefix(0), "127.0.1.1 alpha\n")
+    alpha = NatMachine(net, "alpha", network.prefix(0), "127.0.1.1 alpha\n")
     alpha.run("init", "alpha")
     alpha.shell("ip address flush dev wire")
     alpha.start(SEED, "node1", "--set", "seed.period=1s")

@@ -8,7 +8,7 @@ from subprocess import PIPE
 
 import client
 import pytest
-from api_host import Stream
+from api_host import EventStream
 from deadlines import run_into_deadline
 from net import PEER, SLOW, wait_until
 from value_host import (Session, ValueHost, as_import, base64_of, cut_off, mock_daemon, pair,
@@ -185,7 +185,7 @@ def test_http(net):
         assert got == status and answer["error"], request
     assert host.rows() == before
     with host.request("GET", "/v1/values?key=app.%3E&follow=yes") as response:
-        stream = Stream(response)
+        stream = EventStream(response)
         assert {row["key"]: "deleted" in row for row in iter(stream.event, {})} == {
             "app.b": False, "app.a/x": False, "app.gone": True}
         host.put({"db": "2", "app.c": "3"})

@@ -4,7 +4,7 @@ import json
 import re
 
 import pytest
-from api_host import Stream
+from api_host import EventStream
 from net import PEER, SLOW, Terminal, wait_until
 from value_host import WITH_HOOK, single
 
@@ -32,7 +32,7 @@ def test_commands_and_http_select_by_prefix(net):
     assert [row["key"] for row in host.ask("--to", "values", "app/>")] == FOLDER
     assert [row["key"] for row in host.call("GET", "/v1/values?key=app/%3E")[1]["values"]] == FOLDER
     with host.request("GET", "/v1/values?key=app2/%3E&follow=yes") as response:
-        assert Stream(response).next()["key"] == "app2/a"
+        assert EventStream(response).next()["key"] == "app2/a"
     assert host.succeeds("--delete", "--matching", "app/>").stdout == b"3\n"
     assert sorted(host.values()) == sorted(KEYS[2:])
 

@@ -30,7 +30,7 @@ def reader_socket(host):
     return host.socket.with_name(f"read-{host.port}.sock")
 
 
-class Reader(Session):
+class ReaderSession(Session):
     """A connection to the socket for readers."""
 
     def __init__(self, host, greets=True):
@@ -46,7 +46,7 @@ class Reader(Session):
 
 
 def ask(host, wait_ms=30000, **fields):
-    with Reader(host) as reader:
+    with ReaderSession(host) as reader:
         return reader.request(wait_ms=wait_ms, **fields).fields
 
 
@@ -97,20 +97,20 @@ def test_the_socket_serves_only_reads_of_matching_keys(daemon):
 @pytest.mark.sanitize
 def test_the_socket_serves_no_messages_and_names_no_keys(daemon):
     seeds = daemon.net.seeds[0]
-    with Reader(daemon) as reader, Session(daemon) as session:
+    with ReaderSession(daemon) as reader, Session(daemon) as session:
         assert reader.greeting["keys"] == "hidden" != session.greeting["keys"]
         assert reader.request(action="get", keys="flags.dark")["status"] == "ok"
         with pytest.raises(client.Ended):
             reader.request(action="get", keys="flags.dark")
     for follow in {"seeds": seeds, "receive": True}, {"seeds": "127.0.0.1:1", "values": True}:
-        with Reader(daemon, greets=False) as reader:
+        with ReaderSession(daemon, greets=False) as reader:
             reader.greet(**follow)
             assert reader.greeting["verdict"] == "busy"
             with pytest.raises(client.Ended):
                 reader.request(action="get", keys="flags.dark")
-    with Reader(daemon, greets=False) as reader, pytest.raises(client.Ended):
+    with ReaderSession(daemon, greets=False) as reader, pytest.raises(client.Ended):
         reader.request(action="get", keys="flags.dark")
-    with Reader(daemon) as reader, pytest.raises(client.Ended):
+    with ReaderSession(daemon) as reader, pytest.raises(client.Ended):
         reader.request(action="get", keys="flags.dark", data=base64_of(bytes(40000)))
 
 
@@ -131,13 +131,13 @@ def test_an_incomplete_table_names_no_machine_to_a_reader(net):
 def test_readers_have_places_of_their_own(daemon):
     with contextlib.ExitStack() as stack:
         for _ in range(FOLLOWERS):
-            follower = stack.enter_context(Reader(daemon))
+            follower = stack.enter_context(ReaderSession(daemon))
             assert follower.request(action="follow", wait_ms=30000)["status"] == "ok"
         assert "at most 64" in ask(daemon, action="follow")["reason"]
         assert ask(daemon, action="get", keys="flags.dark")["status"] == "ok"
         with pytest.raises(client.Ended):
             for _ in range(3 * THREADS):
-                stack.enter_context(Reader(daemon))
+                stack.enter_context(ReaderSession(daemon))
         with Session(daemon) as session:
             assert session.request(action="follow", wait_ms=30000)["status"] == "ok"
         daemon.put({"db.password": "other", "flags.dark": "off"})
@@ -149,7 +149,7 @@ def test_readers_leave_descriptors_for_other_followers(daemon):
     with contextlib.ExitStack() as stack:
         with pytest.raises(client.Ended):
             for _ in range(THREADS):
-                stack.enter_context(Reader(daemon)).request(action="follow", wait_ms=30000)
+                stack.enter_context(ReaderSession(daemon)).request(action="follow", wait_ms=30000)
         for _ in range(10):
             session = stack.enter_context(Session(daemon))
             assert session.request(action="follow", wait_ms=30000)["status"] == "ok"
@@ -158,8 +158,8 @@ def test_readers_leave_descriptors_for_other_followers(daemon):
 @pytest.mark.slow
 def test_a_reader_that_stalls_loses_its_place_unless_it_follows(daemon):
     daemon.put({f"flags.large{i}": "x" * 60000 for i in range(30)})
-    with Reader(daemon, greets=False) as mute, Reader(daemon) as dripping, \
-            Reader(daemon) as lister, Reader(daemon) as follower:
+    with ReaderSession(daemon, greets=False) as mute, ReaderSession(daemon) as dripping, \
+            ReaderSession(daemon) as lister, ReaderSession(daemon) as follower:
         lister.request(action="list", wait_ms=30000)
         follower.request(action="follow", wait_ms=30000)
         for byte in client.frame({"type": "Value Request", "keys": "x" * 100})[:int(40 * SLOW)]:

@@ -1,7 +1,7 @@
 """Only a pattern selects the keys that begin with seedpeer.deploy."""
 
 import pytest
-from api_host import Stream
+from api_host import EventStream
 from net import PEER, wait_until
 from value_host import WITH_HOOK, pair, single
 
@@ -37,7 +37,7 @@ def test_followers_and_the_library_skip_them(net, seedpeer, monkeypatch):
           host.request("GET", "/v1/values?follow=yes") as response):
         assert [value.key for value in peer.values()] == ["z"]
         peer.follow()
-        assert peer.receive(60).key == Stream(response).next()["key"] == "z"
+        assert peer.receive(60).key == EventStream(response).next()["key"] == "z"
         wait_until(follower.lines, 30, "the follower prints")
         host.put({RESERVED: "2", "zz": "2"})
         assert peer.receive(60).key == "zz"
