@@ -1,0 +1,182 @@
+/* Tests that fail on purpose. tests/system/project/test_explanations.py
+ * compiles this file and reads the output. */
+#include "test.h"
+
+#include <signal.h>
+
+#include "base/err.h"
+
+static const struct {
+	const char *name;
+	int legs;
+} animals[] = {
+	{ "bird, \"}\"", 2 }, /* flies */
+	/* barks */
+	{ "dog",
+	  /* if all is well */ 4 },
+	{ "ant", 6 },
+};
+static const int sizes[] = { 10, 20, 30 };
+
+TEST(negative)
+{
+	int balance = -3;
+
+	assert_int_equal(balance, 40 + 2);
+}
+
+TEST(huge)
+{
+	assert_int_not_equal(UINT64_MAX, ~0ull);
+}
+
+TEST(error_code)
+{
+	enum err result = ERR_NO_ROUTE;
+
+	assert_int_equal(result, ERR_OK);
+}
+
+TEST(range)
+{
+	int age = 17, limit = 65;
+
+	assert_in_range(age, 18, limit);
+}
+
+TEST(order)
+{
+	double share = 0.1;
+	int debt = -1;
+
+	assert_compare(share, <, debt);
+}
+
+TEST(real)
+{
+	double share = 0.25;
+
+	assert_float_equal(share, 0.5, 0.1);
+}
+
+TEST(truth)
+{
+	assert_false(sizes[0] == 10);
+}
+
+TEST(pointer)
+{
+	assert_non_null(strchr("abc", 'x'));
+}
+
+TEST(string)
+{
+	const char *line = "a\tb\n";
+
+	assert_string_equal(line, "a\tc");
+}
+
+TEST(no_string)
+{
+	const char *line = NULL;
+
+	assert_string_equal(line, "a");
+}
+
+TEST(part)
+{
+	const char *line = "all is well";
+
+	assert_contains(line, "error");
+}
+
+TEST(bytes)
+{
+	static char zeros[5000], others[5000];
+
+	others[4999] = (char)200;
+	assert_memory_equal(zeros, others, sizeof zeros);
+}
+
+static void check_size(int size)
+{
+	assert_int_not_equal(size, 20);
+}
+
+TEST(helper)
+{
+	check_size(sizes[1]);
+}
+
+TEST(nested_rows)
+{
+	EACH_NAMED_ROW (i, animals)
+		EACH_ROW (k, sizes)
+			if (animals[i].legs == 4 && sizes[k] == 30)
+				fail_msg("too %s", "big");
+}
+
+static int own_teardown(void **state)
+{
+	(void)state;
+	fputs("own teardown\n", stderr);
+	return 0;
+}
+
+TEST_WITH(crash_in_a_row, NULL, own_teardown)
+{
+	EACH_ROW (i, animals)
+		raise(SIGSEGV);
+}
+
+static void return_from_a_row(void)
+{
+	EACH_ROW (i, sizes)
+		return;
+}
+
+TEST(after_the_rows)
+{
+	EACH_ROW (i, sizes)
+		continue;
+	EACH_ROW (i, sizes)
+		break;
+	return_from_a_row();
+	fail();
+}
+
+TEST(rows_out_of_order)
+{
+	static const int shuffled[] = { [1] = 7, [0] = 8 };
+
+	EACH_ROW (i, shuffled)
+		assert_int_equal(shuffled[i], 7);
+}
+
+TEST(passes_and_evaluates_once)
+{
+	const char *text = "aaaaaaaa", *at = text;
+	int n = 0;
+
+	assert_int_equal(n++, 0);
+	assert_int_not_equal(n++, 0);
+	assert_in_range(n++, -1, 2);
+	assert_compare(n++, >=, 3);
+	assert_true(n++);
+	assert_float_equal(n++, 5, 0);
+	assert_int_equal(n, 6);
+	assert_non_null(at++);
+	assert_string_not_equal(at++, "");
+	assert_memory_equal(at++, text, 2);
+	assert_contains(at++, "a");
+	assert_not_contains(at++, "b");
+	assert_ptr_equal(at, text + 5);
+}
+
+/* The last test, because it ends the program. */
+TEST(abort_in_a_row)
+{
+	EACH_ROW (i, sizes)
+		if (i == 2)
+			abort();
+}
