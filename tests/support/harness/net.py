@@ -29,6 +29,7 @@ from pathlib import Path
 
 import client
 import procfs
+from watched import Watched
 
 SLOW = float(os.environ.get("SEEDPEER_SLOW", "1"))
 BIN = Path(os.environ.get("SEEDPEER_BIN", "bin")).resolve()
@@ -75,8 +76,10 @@ def wait_until(condition, seconds=DEADLINE, what=""):
             return last
         patience = patience or Patience(seconds)
         if patience.over():
-            raise AssertionError(f"not within {seconds * SLOW:g} s: {what or condition}; "
-                                 f"last seen {last!r}")
+            watched = Watched(condition)
+            if last := watched.poll():
+                return last
+            raise AssertionError(f"not within {seconds * SLOW:g} s: {watched.report(what)}")
         time.sleep(min(0.01 + (time.monotonic() - patience.start) / 10, 0.3))
 
 
@@ -91,9 +94,12 @@ def within(seconds):
 def holds(condition, seconds, what=""):
     """Asserts that condition() stays true for that long."""
     deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        assert condition(), f"did not stay so: {what or condition}"
+    watched = Watched(condition)
+    while watched.poll():
         time.sleep(0.05)
+        if time.monotonic() >= deadline:
+            return
+    raise AssertionError(f"did not stay so: {watched.report(what)}")
 
 
 def passed(seconds):
