@@ -25,6 +25,7 @@
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   web-servers gunicorn, uvicorn, Node and nginx answer queries, and die meanwhile
+#   late        all process tests and the demo, with programs that are late on purpose
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all quick process tests on a build with these sanitizers
@@ -46,7 +47,7 @@ set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(clients journal bad-days lines distance years memory released pip asan tsan torture storm faults fuzzing
+PARTS=(clients journal bad-days lines distance years memory late released pip asan tsan torture storm faults fuzzing
 	senders sales posts values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -213,6 +214,19 @@ web-servers() {
 	stage 'nginx' unpack_nginx
 	PATH=$PATH:$PWD/build/nginx/usr/sbin \
 		stage 'real web servers' processes gcc tests/soak/soak_web_servers.py -rfEsP
+}
+
+# Late programs mostly sleep, so many run at once. The marker `timed` skips a test.
+late() {
+	local version SYSTEM_SECONDS=7200
+	stage 'build with gcc' build gcc gcc '' all library-tests benchmarks
+	for version in $(scripts/released.sh --list); do
+		stage "build $version" run scripts/released.sh "$version"
+	done
+	stage 'nginx' unpack_nginx
+	stage 'promtool' unpack_promtool
+	PATH=$PATH:$PWD/build/nginx/usr/sbin stage 'process tests with late programs' with_hosts \
+		processes gcc --late tests/{system,hostile,compat,browser} -n $((WORKERS * 5))
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs

@@ -1,17 +1,20 @@
-"""The option --late, which turns on the delays of tests/late/late.c, and the marker `timed`."""
+"""The tests' side of tests/late: the option --late, the marker `timed`, and hold points."""
 
+import contextlib
+import functools
 import os
+from pathlib import Path
 
 import pytest
-from net import PEER
+from net import PEER, wait_until
 
 SWITCH = "SPTEST_LATE"
+REMEDY = f"build {PEER} with `make INVARIANTS=yes`"
 
 
-def has_delays():
-    """Whether the programs were built with INVARIANTS=yes."""
-    with open(PEER, "rb") as program:
-        return SWITCH.encode() in program.read()
+@functools.cache
+def is_linked(text):
+    return text.encode() + b"\0" in Path(PEER).read_bytes()
 
 
 def pytest_addoption(parser):
@@ -21,8 +24,8 @@ def pytest_addoption(parser):
 
 def pytest_configure(config):
     if config.getoption("late"):
-        if not has_delays():
-            raise pytest.UsageError(f"--late: build {PEER} with `make INVARIANTS=yes` first")
+        if not is_linked(SWITCH):
+            raise pytest.UsageError(f"--late: {REMEDY}")
         os.environ[SWITCH] = "yes"
 
 
@@ -32,3 +35,19 @@ def pytest_runtest_setup(item):
             pytest.fail("the marker `timed` needs reason=", pytrace=False)
         if os.environ.get(SWITCH):
             pytest.skip(f"timed: {marker.kwargs['reason']}")
+
+
+@contextlib.contextmanager
+def held(directory, point):
+    """Holds the programs that run in the directory at a point of tests/late/holds.c, until the
+    block ends. Yields a function that waits until one of them is there."""
+    if not is_linked(SWITCH):
+        pytest.skip(f"needs a hold point: {REMEDY}")
+    order, sign = directory / f"hold {point}", directory / f"held {point}"
+    assert is_linked(order.name), f"tests/late/holds.c has no point {point!r}"
+    sign.unlink(missing_ok=True)
+    order.touch()
+    try:
+        yield lambda: wait_until(sign.exists, what=f"the hold point {point!r} is reached")
+    finally:
+        order.unlink()

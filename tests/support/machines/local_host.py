@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from subprocess import PIPE
 
+from late import held
 from net import BIN, DEADLINE, PEER, SLOW, wait_until
 
 LIBRARY_CHAT = str(Path(__file__).parents[1] / "programs/library_chat.py")
@@ -114,6 +115,10 @@ class LocalHost:
         """The daemon's status; empty while it does not answer."""
         run = self.directory / self.settings["control.directory"]
         return ask_status(run / f"peer-{self.port}.sock")
+
+    def held(self, point):
+        """`with host.held(point) as reached:` holds the daemon there; see late.held()."""
+        return held(self.directory, point)
 
     def wait_clients(self, count):
         wait_until(lambda: self.status().get("clients") == count, what=f"{count} clients")

@@ -1,4 +1,4 @@
-"""Which programs contain tests/invariants. All other tests would also pass without them."""
+"""Which programs contain tests/invariants and tests/late. Most tests would pass without them."""
 
 import os
 import re
@@ -9,7 +9,7 @@ import pytest
 from build_helpers import ROOT
 
 TESTS = {"sim", "unit/engine/test_catalog", "fuzz/replay_sketch", "fuzz/fuzz_sketch"}
-PRODUCT = {"bin/peer", "bin/deploy", "bin/lib/libseedpeer.so.0"}
+PRODUCT = {"bin/seed", "bin/peer", "bin/deploy", "bin/lib/libseedpeer.so.0"}
 
 
 @pytest.mark.parametrize("options, checked", [([], TESTS), (["INVARIANTS=yes"], TESTS | PRODUCT)])
@@ -21,6 +21,8 @@ def test_the_product_links_the_checks_only_on_request(tmp_path, options, checked
         text=True, env={**os.environ, "INVARIANTS": "yes"}).replace("\\\n", "")
     link = rf"-o {re.escape(str(tmp_path))}/(\S+) .*--wrap=catalog_.*/checks\.a"
     assert set(re.findall(link, commands)) == checked
+    link = rf"-o {re.escape(str(tmp_path))}/(\S+) .*--wrap=pthread_create.*/late\.a"
+    assert set(re.findall(link, commands)) == checked & PRODUCT
 
 
 @pytest.mark.parametrize("goal", ["install", "deb", "bench"])
