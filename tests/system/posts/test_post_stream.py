@@ -230,8 +230,11 @@ def test_a_backlog_keeps_its_order_through_failures_and_damage(net):
     path.write_bytes(path.read_bytes().replace(b"bulk350", b"bulk???"))
     office.up()
     shop.up()
-    wait_until(path.with_name(f"{QUEUE}.damaged-1").exists, 60)
+    # A --confirm that begins before the end of the repair rightly reports the damage.
+    shop.process.wait_log("was damaged", 60)
+    shop.wait_status(posts_waiting=0)
     post(shop, [], *CONFIRM)
+    assert path.with_name(f"{QUEUE}.damaged-1").exists()
     posts = dict(zip(collected(office, "id"), zip(collected(office),
                                                   collected(office, "after_gap"))))
     assert [data for data, _ in posts.values()] == BACKLOG[:350] + BACKLOG[351:]

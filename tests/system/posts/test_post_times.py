@@ -147,13 +147,14 @@ def test_a_call_begins_after_the_last_post_even_after_a_restart(shop):
 def test_the_clocks_of_post_may_differ_from_those_of_the_daemon(net, shop):
     clock = ShiftedClock(net.directory)
     clock.set(date=-10**9, uptime=86400)  # as in a time namespace
-    shop.down()
     began = now_ms()
-    pipe = start_waiting(shop, env=clock.env)
-    print_apart(pipe, ["second"])
-    time.sleep(0.5)
-    printed, _ = print_apart(pipe, ["third"])
-    shop.up()
+    # A call from such a clock is dated when it is stored, and later lines cannot precede it.
+    with shop.held("post queued") as reached:
+        pipe = start_waiting(shop, env=clock.env)
+        reached()
+        print_apart(pipe, ["second"])
+        time.sleep(0.5)
+        printed, _ = print_apart(pipe, ["third"])
     times = finish(shop, pipe)
     assert began - 2 <= times["first"] < times["second"] < times["third"] - 400
     assert printed - 2 <= times["third"] <= now_ms()

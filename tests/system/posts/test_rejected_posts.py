@@ -83,7 +83,11 @@ def open_gate(host, number):
 
 
 def begin_search(host, *posts):
-    """Returns the connection of a batch of run 1, whose first post is bad and at gate 1."""
+    """Returns the connection of a batch of run 1, whose first post is bad and at gate 1.
+
+    A post of run 9 is rejected first. That creates the queue of rejected posts, whose syncs
+    could otherwise use up the 10 s that a search may take."""
+    assert deliver(host, 9, 0, b"oops") == (9, 1)
     conn = offer(host, batch(1, 0, b"oops gate1", *posts))
     await_gate(host, 1)
     return conn
@@ -178,7 +182,7 @@ def test_a_search_lets_another_sender_in_and_keeps_its_batch(net):
     other = line_up(host, batch(2, 0, b"other"))
     open_gate(host, 1)
     assert (answer(other), answer(search)) == ((2, 1), (1, 4))
-    assert (collected(host), rejected(host)) == (["other", "a", "b"], 2)
+    assert (collected(host), rejected(host)) == (["other", "a", "b"], 1 + 2)
 
 
 def test_a_failure_in_a_later_turn_is_answered_with_the_mark(net):
@@ -285,7 +289,9 @@ def test_receipts_need_no_setting_and_echoed_data_is_none(net):
 
 def test_a_hang_after_progress_makes_the_other_posts_of_its_batch_rest(net):
     script = f"echo seedpeer-stored {post_id(1, 1).hex()}; [ ! -e hanging ] || exit 0; "
-    host = collector(net, script + "touch hanging; while echo; do sleep 0.02; done")
+    # The first output overfills the pipe, so the timeout has begun before `hanging` exists.
+    script += "head -c 70000 /dev/zero; touch hanging; while echo; do sleep 0.02; done"
+    host = collector(net, script)
     shift = shifted_clock(net, host)
     with offer(host.up(), batch(1, 0, b"a", b"b")) as first:
         wait_until((host.directory / "hanging").exists)
