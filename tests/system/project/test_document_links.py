@@ -61,7 +61,8 @@ def moved_terms(page):
 
 
 def test_all_relative_links_resolve():
-    pages = [ROOT / "README.md", ROOT / "CHANGELOG.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    pages = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "tests/README.md",
+             *sorted((ROOT / "docs").rglob("*.md"))]
     broken = [f"{page.name}: {link}" for page in pages for link in broken_links(page)]
     assert not broken, "\n".join(broken)
 
