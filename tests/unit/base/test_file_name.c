@@ -17,7 +17,7 @@ TEST(the_encoding_is_fixed)
 		{ "a b", "a b" },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_string_equal(file_key_encode(rows[i][0], key),
 				    rows[i][1]);
 }
@@ -49,7 +49,7 @@ TEST(other_spellings_are_not_decoded)
 			       "file~+=20",      "file~+=2",
 			       "file~+=" };
 
-	for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+	EACH_ROW (i, keys)
 		assert_string_equal(
 			file_key_name(keys[i], strlen(keys[i]), name),
 			keys[i] + 5);

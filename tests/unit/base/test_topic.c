@@ -36,7 +36,7 @@ TEST(patterns_match_whole_words)
 		{ "*.b>", "a", false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		if (topic_matches_filter(rows[i].filter, rows[i].topic,
 					 strlen(rows[i].topic)) !=
 		    rows[i].passes)
@@ -52,7 +52,7 @@ TEST(only_a_pattern_for_keys_may_be_a_prefix)
 					       "a..>", "a$>" };
 	char filter[TOPIC_FILTER_MAX] = "";
 
-	for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
+	EACH_ROW (i, prefixes) {
 		assert_null(topic_key_filter_add(filter, prefixes[i]));
 		assert_non_null(topic_filter_add(filter, prefixes[i]));
 		assert_non_null(topic_filter_fault(prefixes[i]));
@@ -60,7 +60,7 @@ TEST(only_a_pattern_for_keys_may_be_a_prefix)
 			topic_key_fault(prefixes[i], strlen(prefixes[i])));
 	}
 	assert_null(topic_key_filter_fault(filter));
-	for (size_t i = 0; i < COUNT_OF(invalid); i++)
+	EACH_ROW (i, invalid)
 		assert_non_null(topic_key_filter_fault(invalid[i]));
 }
 
@@ -95,7 +95,7 @@ TEST(patterns_overlap_if_a_key_can_match_both)
 		{ ">", "*.a", true },      { "*", "a.>", false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		const char *a = rows[i].a, *b = rows[i].b;
 
 		if (topic_filter_overlaps(a, b) != rows[i].overlap ||

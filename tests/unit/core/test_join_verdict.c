@@ -35,7 +35,7 @@ TEST(each_answer_has_its_verdict)
 		{ "[febf:1::]:1", lan, ERR_OK, false, false, JOIN_PENDING },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct addr own = parsed(rows[i].own);
 		struct msg_peer_list list = { .you = parsed(rows[i].seen),
 					      .reachable = rows[i].reachable };
@@ -62,7 +62,7 @@ TEST(a_failure_stands_only_if_no_other_seed_may_list_the_peer)
 		{ { JOIN_LISTED, JOIN_PENDING, JOIN_LOOPBACK }, 2 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(join_decisive_seed(rows[i].v, 3),
 				 rows[i].seed);
 }
@@ -83,7 +83,7 @@ TEST(a_verdict_is_told_once_and_only_if_it_matters)
 		{ JOIN_LOOPBACK, 0, false, true },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(
 			join_is_news(rows[i].v, rows[i].told, rows[i].alone),
 			rows[i].news);

@@ -36,7 +36,7 @@ TEST(start_of_a_consumer_does_not_depend_on_when_its_request_is_read)
 		{ 9000, 500, 9001, 8500 },   /* or ahead */
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(stream_start_ms(rows[i].now_ms, rows[i].age_ms,
 						 rows[i].measured_ms),
 				 rows[i].start_ms);
@@ -234,7 +234,7 @@ TEST(fate_cuts_a_range_where_it_changes)
 	play(f, "0 sends a1-4; 1 has a7-8");
 	hear_stamp(f, 10, 0, 6);
 	assert_true(loses_within(f, 2000));
-	for (size_t i = 0; i < COUNT_OF(fates); i++) {
+	EACH_ROW (i, fates) {
 		struct range r = { other_run(1), 2 * i + 1, 12 };
 
 		assert_int_equal(node_fate(f->node, &r), fates[i]);

@@ -29,7 +29,7 @@ TEST(a_reply_is_judged_against_the_shortest_round_trip)
 		{ "a repeated ping", 400, 5, true, true, true, 0, 400 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		struct uplink u = { .least_ms = cases[i].least_ms,
 				    .calibrated = cases[i].calibrated,
 				    .delayed_ms =
@@ -72,7 +72,7 @@ TEST(the_uplink_is_idle_after_enough_prompt_pings)
 		{ "two after the pause", 3600, 3000, 3600, 2, true, 3900 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		struct uplink u = { .least_ms = 50,
 				    .idle_ms = cases[i].idle_ms,
 				    .busy_ms = cases[i].busy_ms };

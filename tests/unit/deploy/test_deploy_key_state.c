@@ -21,7 +21,7 @@ TEST(what_refresh_makes_of_the_answers)
 		{ 1, 0, false, true, KEY_UNCONFIRMED },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		if (key_state_of(rows[i].accepted, rows[i].refused,
 				 rows[i].answered,
 				 rows[i].has_excluded) != rows[i].state)

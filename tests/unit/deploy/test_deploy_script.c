@@ -19,11 +19,12 @@ TEST(scripts_as_people_save_them)
 	};
 	struct buf script = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++, buf_reset(&script)) {
+	EACH_ROW (i, rows) {
 		buf_str(&script, rows[i][0]);
 		assert_int_equal(script_prepare(&script), rows[i][1] != NULL);
 		if (rows[i][1] != NULL)
 			assert_string_equal(buf_said(&script), rows[i][1]);
+		buf_reset(&script);
 	}
 	buf_fmt(&script, "%*s", SCRIPT_MAX - 1, ":");
 	assert_true(script_prepare(&script));
@@ -76,7 +77,7 @@ TEST(a_script_runs_as_its_first_line_says)
 		{ "#!/missing\ntrue", NULL, 127 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct spawn_end end = run(rows[i].script, NULL);
 
 		if (rows[i].output != NULL)

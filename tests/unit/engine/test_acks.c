@@ -28,8 +28,8 @@ static const struct row rows[] = {
 
 TEST(acknowledgement_follows_the_table)
 {
-	for (const struct row *r = rows; r < rows + sizeof rows / sizeof *r;
-	     r++) {
+	EACH_ROW (i, rows) {
+		const struct row *r = &rows[i];
 		struct outlook node = { .published = 10,
 					.taken = r->taken,
 					.kept = r->kept };

@@ -7,7 +7,7 @@ TEST(pauses_double_up_to_30_s_and_end_at_the_limit)
 	static const int64_t seconds[] = { 1, 1, 2, 4, 8, 16, 30, 30, 8, 0 };
 	int64_t spent_ms = 0;
 
-	for (size_t i = 0; i < COUNT_OF(seconds); i++) {
+	EACH_ROW (i, seconds) {
 		assert_int_equal(attempt_pause_ms(spent_ms, 100000),
 				 seconds[i] * 1000);
 		spent_ms += seconds[i] * 1000;

@@ -57,7 +57,7 @@ static int teardown(void **state)
 	(void)state;
 	db_free(db);
 	buf_free(&rows);
-	for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+	EACH_ROW (i, suffixes) {
 		(void)snprintf(path, sizeof path, "%s/values.db%s",
 			       config.peer.state_dir, suffixes[i]);
 		unlink(path);

@@ -78,7 +78,7 @@ TEST(a_reader_keeps_its_start_whenever_it_is_served)
 		{ true, 0, 0, true },    { true, 90000, 1500, true },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct cursor c = follow(rows[i].resumes, rows[i].age_ms,
 					 rows[i].delay_ms);
 

@@ -30,11 +30,12 @@ TEST(a_success_resolves_only_failures_of_its_member)
 		{ "j2a", "d1a", true },  { "d1a", "j2a", true },
 	};
 
-	for (const struct row *r = rows; r < rows + COUNT_OF(rows); r++) {
+	EACH_ROW (i, rows) {
+		const struct row *r = &rows[i];
 		struct hook_failures f;
 
 		hook_failures_init(&f, NULL);
-		for (int i = 0; i < 3000; i++) /* repeats take no room */
+		for (int k = 0; k < 3000; k++) /* repeats take no room */
 			note(&f, r->failure, true);
 		note(&f, r->success, false);
 		if (hook_failures_exist(&f) != r->remains)

@@ -53,7 +53,7 @@ static int tear_down(void **state)
 	hub_free(me.hub);
 	history_free(&me.history);
 	mutex_destroy(&me.publish_mu);
-	for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+	EACH_ROW (i, suffixes) {
 		snprintf(path, sizeof path, "%s/messages.db%s",
 			 config.peer.state_dir, suffixes[i]);
 		unlink(path);

@@ -78,7 +78,8 @@ TEST(each_view_has_its_outcome)
 					      .about = "web" };
 	const uint8_t hashes[2 * HASH_BYTES] = { 0 };
 
-	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+	EACH_ROW (i, table) {
+		const struct row *r = &table[i];
 		struct record stamp = { .data = { hashes, sizeof hashes } };
 		struct judgement j;
 
@@ -117,7 +118,7 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 	const struct member_record listed = { .about = "web" };
 	const struct record stamp = { .key = text_of("file~a") };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct judgement j =
 			outcome_for_stored_file(&rows[i].view, &stamp, &listed);
 
@@ -185,19 +186,22 @@ TEST(a_receipt_counts_only_from_the_listed_member)
 	};
 	const struct member_record listed = { RUN(7), .about = "web" };
 
-	for (size_t i = 0; i < 2 * COUNT_OF(rows); i++) {
-		struct msg_look look = { .names_message = i % 2 == 0,
-					 .names_value = i % 2 == 1,
-					 .seq = 5 };
-		struct judgement j = outcome_for_receipt(&rows[i / 2].view,
-							 &look, &listed, true);
+	EACH_ROW (i, rows) {
+		for (int value = 0; value < 2; value++) {
+			struct msg_look look = { .names_message = value == 0,
+						 .names_value = value == 1,
+						 .seq = 5 };
+			struct judgement j = outcome_for_receipt(
+				&rows[i].view, &look, &listed, true);
 
-		assert_string_equal(outcome_to_word(j.outcome),
-				    look.names_value ? rows[i / 2].value
-						     : rows[i / 2].message);
-		assert_int_equal(j.pending,
-				 j.outcome == OUTCOME_UNCONFIRMED ||
-					 j.outcome == OUTCOME_UNREACHABLE);
+			assert_string_equal(outcome_to_word(j.outcome),
+					    look.names_value ? rows[i].value
+							     : rows[i].message);
+			assert_int_equal(j.pending,
+					 j.outcome == OUTCOME_UNCONFIRMED ||
+						 j.outcome ==
+							 OUTCOME_UNREACHABLE);
+		}
 	}
 }
 

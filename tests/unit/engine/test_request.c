@@ -17,7 +17,8 @@ static const struct row {
 
 TEST(only_a_met_expect_excuses_a_partial_list)
 {
-	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+	EACH_ROW (i, table) {
+		const struct row *r = &table[i];
 		struct request q = { .expect = r->expect };
 
 		if (request_has_succeeded(&q, r->asked, r->ok, false) !=

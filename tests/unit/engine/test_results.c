@@ -89,7 +89,8 @@ static bool parse(struct result_table *s, const char *text)
 
 TEST(the_verdict_needs_every_member_in_the_last_round)
 {
-	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+	EACH_ROW (i, table) {
+		const struct row *r = &table[i];
 		struct request q = { .applied = true,
 				     .expect = r->expect,
 				     .selection = { r->tags ? r->tags : "",
@@ -140,7 +141,7 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 		  ALL "ok\t1" B_MOVED, "unreachable? ok " },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct result_table s = { 0 }, round = { 0 };
 		struct buf results = { 0 };
 
@@ -200,7 +201,7 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 		{ ALL "ok\t0" B, ALL "unreachable\t0" B_AGAIN, "not-returned" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct result_table before = { 0 }, pings = { 0 };
 
 		assert_true(parse(&before, rows[i][0]) &&
@@ -222,7 +223,7 @@ TEST(only_new_bytes_are_progress)
 					      ALL "fetching\t0 0 0 1 9 6" B };
 	struct result_table last = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(rounds); i++) {
+	EACH_ROW (i, rounds) {
 		struct result_table s = { 0 };
 
 		assert_true(parse(&s, rounds[i]) &&
@@ -252,7 +253,7 @@ TEST(only_an_open_row_gains_messages)
 	};
 	struct result_table s = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct result_table round = { 0 };
 
 		assert_true(parse(i == 0 ? &s : &round, rows[i].round));
@@ -269,7 +270,7 @@ TEST(other_text_is_no_result_table)
 	const char *texts[] = { "", "applied\t1" A, GOOD "failed\t1\t1\n",
 				GOOD "failed\t1\t1\tnowhere\tb\tline\n" };
 
-	for (size_t i = 0; i < COUNT_OF(texts); i++) {
+	EACH_ROW (i, texts) {
 		struct result_table s = { 0 };
 
 		assert_false(parse(&s, texts[i]));
@@ -287,7 +288,7 @@ TEST(a_group_has_the_passed_keys_of_each_pending_member)
 				  "unreachable\t0d 7 40" B_MOVED));
 	assert_int_equal(s.list_ms, 40);
 	results_list_pending_members(&s, &group);
-	for (size_t i = 0; i < COUNT_OF(passed); i++)
+	EACH_ROW (i, passed)
 		assert_int_equal(results_confirmed_key_count(buf_said(&group),
 							     &s.rows[i].member),
 				 passed[i]);
@@ -303,7 +304,7 @@ TEST(only_a_daemon_with_a_unique_name_is_sought_at_other_addresses)
 		{ ALL "unconfirmed\t0t" B, "127.0.0.1:2 b" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct result_table s = { 0 };
 		struct buf group = { 0 };
 

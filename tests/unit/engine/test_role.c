@@ -58,7 +58,9 @@ static void check(enum role now, enum daemon_offer offer, unsigned flags)
 				 .may_read = flags >> MAY_READ & 1 };
 	unsigned rows = 0;
 
-	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+	EACH_ROW (i, table) {
+		const struct row *r = &table[i];
+
 		if (!matches(r, now, offer, flags))
 			continue;
 		rows++;
@@ -87,6 +89,6 @@ TEST(grace_leaves_time_for_a_standby)
 		{ 10000, 8000 }, { 60000, 10000 }, { INT64_MAX, 10000 }
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(role_grace_ms(rows[i][0]), rows[i][1]);
 }

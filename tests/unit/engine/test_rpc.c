@@ -79,7 +79,7 @@ TEST(a_call_that_could_mean_something_else_is_refused)
 		  "times must" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		const char *fault = parse(rows[i][0]);
 
 		if (fault == NULL || strstr(fault, rows[i][1]) == NULL)
@@ -194,7 +194,7 @@ TEST(a_pending_message_is_given_up_only_when_nobody_can_know_better)
 		{ FATE_LOST, true, true, true, false, SENDER_NOT_PUBLISHED },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct outlook node = { .linked = rows[i].linked,
 					.told = rows[i].told };
 
@@ -240,7 +240,7 @@ TEST(the_heads_of_answers)
 	static char endless[HTTP_MESSAGE_HEAD_MAX];
 	struct http_message m;
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		size_t n = strlen(rows[i].text);
 
 		assert_int_equal(http_message_parse(rows[i].text, n, &m),
@@ -303,7 +303,7 @@ TEST(chunks_are_decoded_however_they_arrive)
 	static char endless[HTTP_CHUNK_LINE_MAX + 1];
 	struct buf b = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		for (size_t step = 1; step <= strlen(rows[i].text); step++) {
 			assert_int_equal(decode_chunks(rows[i].text, step, &b),
 					 rows[i].error);

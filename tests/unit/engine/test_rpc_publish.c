@@ -98,7 +98,7 @@ TEST(a_message_is_queued_while_another_machine_waits_for_it)
 	};
 	const struct range sent = { self, 1, 1 };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		node = rows[i].node;
 		node.self = self;
 		machines = rows[i].machines;

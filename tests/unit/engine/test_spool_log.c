@@ -197,7 +197,7 @@ TEST(a_block_that_stays_unreadable_counts_as_lost)
 		int added, kept;
 	} rows[] = { { 1, 1 }, { 3, 1 }, { 4, 1 }, { 6, 7 }, { 11, 12 } };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		begin();
 		add(rows[i].added);
 		unreadable_log = crash();

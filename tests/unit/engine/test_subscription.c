@@ -106,7 +106,7 @@ SUB_TEST(full_queue_drops_nothing_and_wakes_the_source_at_each_level)
 
 	subscribe((struct sub_options){ .max_bytes = 4 * GAP_BYTES });
 	put("!a1 !a3 !a5 !a7 !a9 current");
-	for (size_t i = 0; i < COUNT_OF(levels); i++) {
+	EACH_ROW (i, levels) {
 		take(1, SIZE_MAX);
 		assert_int_equal(sub_level(sub), levels[i]);
 		assert_int_equal(sub_is_current(sub), levels[i] < SUB_HIGH);

@@ -236,7 +236,8 @@ static const struct row {
 
 TEST(the_next_step_follows_from_the_time_and_the_members)
 {
-	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+	EACH_ROW (i, table) {
+		const struct row *r = &table[i];
 		struct buf stamps = { 0 }, text = { 0 };
 		struct request q = request_of(r->kind, &stamps);
 		struct result_table s = parse_result_table(r->members);
@@ -260,7 +261,7 @@ TEST(a_write_to_many_members_gets_a_head_start)
 	struct wait_state w = { LIST(-20, 10) };
 
 	wait_begin(&w, T0, 60000, 0);
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		static struct result_row members[900];
 		struct result_table s = { .rows = members,
 					  .count = rows[i][0] };
@@ -289,7 +290,7 @@ TEST(a_first_round_is_final_only_without_time_or_reason_to_wait)
 		{ PENDING, 2100, 9000, true, true },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct wait_step step = { WAIT_ASK, T0 + 2000, rows[i].everyone,
 					  true };
 		struct result_table s = parse_result_table(rows[i].members);
@@ -322,7 +323,7 @@ TEST(the_list_before_the_write_counts_and_progress_restarts_the_wait)
 				       { 10000, 9500, 2000 },
 				       { 500, 9500, 500 } };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct wait_state w = { 0 };
 
 		wait_begin(&w, T0, rows[i][0], rows[i][1]);
@@ -348,7 +349,7 @@ TEST(gained_messages_restart_the_wait_unless_the_member_crawls)
 		{ 8000, 10000, 9000, 0, 10000 }, /* the call of a program */
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct request q = { .overtime_ms = rows[i].overtime_ms,
 				     .message_bytes = 1000 };
 		struct wait_state w = { ROUND(1, 0, rows[i].answered_ms) };
@@ -371,7 +372,7 @@ TEST(overtime_suffices_for_all_messages_and_ends_with_the_ttl)
 		{ 2000000000, 0, REQUEST_OVERTIME_MAX_MS }
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct published p = { .bytes = (uint64_t)rows[i][0] };
 
 		assert_int_equal(published_overtime_ms(&p, 10000, rows[i][1]),

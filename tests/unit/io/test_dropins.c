@@ -30,12 +30,12 @@ TEST(an_edit_of_any_file_changes_the_stamp)
 	(void)snprintf(file, sizeof file, "%s/c.ini", room);
 	(void)snprintf(path, sizeof path, "%s.d", file);
 	assert_int_equal(mkdir(path, 0700), 0);
-	for (size_t i = 0; i < COUNT_OF(fds); i++) {
+	EACH_ROW (i, fds) {
 		(void)snprintf(path, sizeof path, "%s.d/%zu.ini", file, i);
 		fds[i] = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 		assert_true(fds[i] >= 0);
 	}
-	for (size_t i = 0; i < COUNT_OF(fds); i++) {
+	EACH_ROW (i, fds) {
 		int64_t stamp = dropins_fingerprint(file);
 
 		assert_int_equal(dropins_fingerprint(file), stamp);

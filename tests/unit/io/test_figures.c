@@ -66,7 +66,7 @@ static const struct {
 
 TEST(figures_become_a_status_and_metrics)
 {
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		struct buf b = { 0 };
 
 		figures_print(tell, cases[i].parts ? &b : NULL,

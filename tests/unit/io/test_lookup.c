@@ -182,7 +182,7 @@ TEST(a_damaged_file_is_ignored_and_replaced)
 		"seedpeer-addresses 2\n127.0.0.1\n"
 	};
 
-	for (size_t i = 0; i < COUNT_OF(texts); i++) {
+	EACH_ROW (i, texts) {
 		put("c", texts[i]);
 		assert_int_equal(remembered_load_addresses("c").n, 0);
 		assert_int_equal(find_as("c", "4"), 4);

@@ -36,7 +36,7 @@ TEST(only_the_whole_addition_of_the_kubelet_is_ignored)
 		{ S_IFREG, 0644, 0, 0604 },    { S_IFREG, 0460, 0, 0460 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct stat st = { .st_mode = rows[i].type | rows[i].mode,
 				   .st_uid = rows[i].owner };
 
@@ -87,7 +87,7 @@ TEST(the_advice_keeps_the_state_and_spares_shared_directories)
 		{ "/", 0, 0, 0755, 0755, "new directory" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct stat st = { .st_mode = S_IFDIR | rows[i].mode,
 				   .st_uid = rows[i].owner,
 				   .st_gid = rows[i].group };

@@ -52,7 +52,7 @@ TEST(a_bad_head_is_refused_and_left_empty)
 	};
 	struct notice_head h;
 
-	for (size_t i = 0; i < COUNT_OF(bad); i++) {
+	EACH_ROW (i, bad) {
 		assert_false(notice_head_parse(bad[i], &h));
 		assert_true(h.passes == NULL && h.serial == 0);
 	}

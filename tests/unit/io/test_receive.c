@@ -46,7 +46,7 @@ TEST(an_interrupted_wait_continues_in_steps_until_input_or_timeout)
 	char byte;
 	size_t got;
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		calls = waited_ms = 0;
 		input_ms = rows[i].input_ms;
 		assert_true(sock_patience(fd, rows[i].timeout_ms));

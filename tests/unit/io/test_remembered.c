@@ -69,7 +69,7 @@ TEST(the_newest_copy_wins_in_any_folder)
 					    { 2, 1, 3 }, { 2, 3, 1 },
 					    { 3, 1, 2 }, { 3, 2, 1 } };
 
-	for (size_t i = 0; i < COUNT_OF(days); i++) {
+	EACH_ROW (i, days) {
 		for (size_t copy = 0; copy < COPIES; copy++)
 			put(copy, days[i][copy]);
 		assert_remembers("127.0.0.3");

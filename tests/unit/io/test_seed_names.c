@@ -86,7 +86,7 @@ TEST(the_own_family_is_asked_first_and_tells_how_many_seeds_there_are)
 	struct config_seed seed = { .host = "seeds.example" };
 	size_t count;
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		answer = rows[i].answer;
 		assert_string_equal(asked(&seed, rows[i].family, &count),
 				    rows[i].asked);
@@ -184,7 +184,7 @@ TEST(the_family_that_has_worked_is_kept_until_a_switch)
 
 	answer = "61";
 	assert_ok(seed_names_look_up(&seed, &none, NULL, v, &n, &count));
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		lookup_confirm(seed.host, rows[i].who, rows[i].switched);
 		assert_ok(
 			seed_names_look_up(&seed, &none, NULL, v, &n, &count));
@@ -274,7 +274,7 @@ TEST(a_seed_has_left_an_address_once_its_name_leads_to_a_seed_elsewhere)
 	size_t count;
 	int mark;
 
-	for (size_t i = 0; i < COUNT_OF(steps); i++) {
+	EACH_ROW (i, steps) {
 		struct addr first = host_at(*steps[i].answer);
 
 		answer = steps[i].answer;

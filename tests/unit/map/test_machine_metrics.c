@@ -12,7 +12,7 @@ TEST(malformed_and_later_vitals_are_ignored)
 		  ",,,,,,,,,,,,,,,,,1,2,3,a b c;," },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct buf b = { 0 };
 
 		vitals_write(vitals_decode(rows[i][0], strlen(rows[i][0])), &b);
@@ -28,7 +28,7 @@ TEST(a_members_troubles_cannot_forge_a_metric)
 		"a b/ü c;d e;", "a b/ü c;d \xc3 f;", "a b/ü c;d e f\n;",
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct buf b = { 0 };
 
 		vitals_print_failing_queues(rows[i], "m", &b);

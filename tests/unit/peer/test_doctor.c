@@ -24,7 +24,7 @@ TEST(a_doctor_on_loopback_defers_to_the_daemon)
 		{ "10.0.0.1:9", "10.0.0.1:9", "10.0.0.1:4000", false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct addr bound = parsed(rows[i].bound);
 		struct addr self = parsed(rows[i].self);
 		struct addr daemon = parsed(rows[i].daemon);

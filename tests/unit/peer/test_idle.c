@@ -21,7 +21,7 @@ TEST(verdict_at_the_timeout)
 		{ true, true, true, false, IDLE_EXTEND, IDLE_EXTEND },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		for (int counts = 0; counts < 2; counts++)
 			assert_int_equal(
 				idle_decide_timeout(rows[i].linked,

@@ -36,7 +36,7 @@ TEST(what_join_does_with_a_key)
 		  KEY_REPLACES },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		if (key_decide_verdict(&rows[i].facts) != rows[i].verdict)
 			fail_msg("row %zu", i);
 }

@@ -21,7 +21,7 @@ TEST(each_cause_comes_with_its_setting)
 	struct notices q;
 
 	notices_open(&q);
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct join_news n = { .verdict = rows[i].verdict };
 		struct buf out = { 0 };
 

@@ -20,7 +20,7 @@ TEST(the_status_of_post_says_whether_to_post_again)
 		{ RPC_UNCONFIRMED, true, RPC_OK, 69 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(
 			post_exit_status(rows[i][0], rows[i][1], rows[i][2]),
 			rows[i][3]);

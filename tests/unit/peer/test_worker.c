@@ -18,7 +18,7 @@ TEST(only_status_0_without_a_stop_is_a_success)
 	char text[WORKER_TEXT_MAX];
 
 	assert_null(worker_failure_reason(&(struct spawn_end){ 0 }, text));
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		assert_string_equal(worker_failure_reason(&rows[i].end, text),
 				    rows[i].why);
 }

@@ -128,7 +128,7 @@ TEST(lives_until_the_last_of_several_threads_releases_it)
 	struct batch *b = ten();
 	pthread_t t[2];
 
-	for (size_t i = 0; i < COUNT_OF(t); i++)
+	EACH_ROW (i, t)
 		assert_int_equal(pthread_create(&t[i], NULL, hold_and_release,
 						batch_hold(b)),
 				 0);

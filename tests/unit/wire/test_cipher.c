@@ -137,7 +137,7 @@ static void assert_rekeys(enum cipher cipher, const char *last,
 			  in = out;
 	const char *expected[] = { last, first };
 
-	for (size_t i = 0; i < COUNT_OF(expected); i++) {
+	EACH_ROW (i, expected) {
 		uint8_t m[6 + TAG_BYTES] = "record";
 		uint8_t head[] = { 0, 0, 0, sizeof m };
 

@@ -16,11 +16,11 @@ TEST(a_reference_has_one_spelling)
 	};
 	struct file_ref r;
 
-	for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
+	EACH_ROW (i, good) {
 		assert_true(file_ref_parse(good[i], strlen(good[i]), &r));
 		assert_string_equal(file_ref_text(&r).s, good[i]);
 	}
-	for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+	EACH_ROW (i, bad)
 		assert_false(file_ref_parse(bad[i], strlen(bad[i]), &r));
 }
 

@@ -82,7 +82,7 @@ TEST(messages_that_follow_one_another_go_together)
 		{ { 1, 6, 0, 2, NULL, NULL }, false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		static struct gather g;
 		struct stream s = { .at = 0 };
 		struct batch *b;
@@ -189,7 +189,7 @@ TEST(they_are_ready_to_go_a_hop_further)
 		{ 2, FRAME_RECOVERY, 3, 0, 4 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		static struct gather g;
 		struct stream s = { .at = 0 };
 		struct frame_head h;
@@ -232,13 +232,13 @@ TEST(it_is_known_where_data_stands_as_it_is)
 	struct stream s = { .at = 0 };
 	struct batch *b;
 
-	for (size_t i = 0; i < COUNT_OF(cases); i++)
+	EACH_ROW (i, cases)
 		put(&s, &(struct sent){ 1, 3 + i, 0, 0, NULL, cases[i].text });
-	for (size_t i = 0; i < COUNT_OF(cases); i++)
+	EACH_ROW (i, cases)
 		assert_true(gather_next(&g, &s));
 	b = gather_take(&g);
 	memset(s.bytes.data, 0, s.bytes.len); /* the inbox is reused */
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		struct message m;
 		size_t n;
 		const uint8_t *data = codec_data(b, 3 + i, &n, &m);

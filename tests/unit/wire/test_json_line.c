@@ -54,10 +54,11 @@ TEST(empty_or_overlong_ttl_is_refused_and_never_cut)
 
 TEST(ttl_of_another_type_does_not_pass_for_none)
 {
-	const char *list = "'ttl':true,|'ttl':false,|'ttl':[],|'ttl_ms':{},";
+	static const char *const list[] = { "'ttl':true,", "'ttl':false,",
+					    "'ttl':[],", "'ttl_ms':{}," };
 
-	for (const char *members; (members = next_text(&list)) != NULL;) {
-		const char *ttl = ttl_of(members);
+	EACH_ROW (i, list) {
+		const char *ttl = ttl_of(list[i]);
 
 		assert_true(ttl == NULL || strcspn(ttl, "tf[{") < strlen(ttl));
 	}
@@ -77,12 +78,15 @@ static enum err read_line(const char *text)
 
 TEST(only_real_reports_of_a_loss_are_skipped)
 {
-	const char *others =
-		"{'event':'login'}|{'event':'gap'}|{'event':'missed'}|"
-		"{'event':'gap','origin':'a:1','first':1}|"
-		"{'event':'gap','from_ms':1,'to_ms':2}|"
-		"{'event':'gaps','origin':'a:1','first':1,'last':2}|"
-		"{'event':1,'from_ms':1,'to_ms':2}";
+	static const char *const others[] = {
+		"{'event':'login'}",
+		"{'event':'gap'}",
+		"{'event':'missed'}",
+		"{'event':'gap','origin':'a:1','first':1}",
+		"{'event':'gap','from_ms':1,'to_ms':2}",
+		"{'event':'gaps','origin':'a:1','first':1,'last':2}",
+		"{'event':1,'from_ms':1,'to_ms':2}",
+	};
 
 	assert_int_equal(
 		read_line("{'event':'gap','origin':'a:1','first':1,'last':2}"),
@@ -92,8 +96,8 @@ TEST(only_real_reports_of_a_loss_are_skipped)
 	assert_int_equal(read_line("{'event':'missed','from_ms':1,'to_ms':2,"
 				   "'data':'x'}"),
 			 ERR_OK);
-	for (const char *line; (line = next_text(&others)) != NULL;) {
-		assert_int_equal(read_line(line), ERR_SYNTAX);
+	EACH_ROW (i, others) {
+		assert_int_equal(read_line(others[i]), ERR_SYNTAX);
 		assert_non_null(strstr(fault, "data"));
 	}
 }

@@ -46,22 +46,28 @@ TEST(reads_the_address_and_tags_and_ignores_later_fields)
 
 TEST(skips_values_deletions_and_unreadable_data)
 {
-	const char *texts = "| k=v|10.0.0.1 k=v|host:1|10.0.0.1:1 k|"
-			    "10.0.0.1:1 k=\033|10.0.0.1:1 k=\"";
+	static const char *const texts[] = { "",
+					     " k=v",
+					     "10.0.0.1 k=v",
+					     "host:1",
+					     "10.0.0.1:1 k",
+					     "10.0.0.1:1 k=\033",
+					     "10.0.0.1:1 k=\"" };
+	static const char *const unknown[] = { "web",   "web-10", "gone", "bad",
+					       "value", "alue",   "" };
 	struct buf b = { 0 };
 	struct bytes rest;
 
 	add(&b, "value", "10.0.0.1:1 k=v");
 	add(&b, "$gone", NULL);
 	add_record(&b, "$large", 1, VALUE_MAX);
-	for (const char *text; (text = next_text(&texts)) != NULL;)
-		add(&b, "$bad", text);
+	EACH_ROW (i, texts)
+		add(&b, "$bad", texts[i]);
 	add(&b, "$web-1", "10.0.0.2:1 k=v");
 	rest = bytes_of(&b);
 	assert_true(machine_is_known(rest, "web-1"));
-	texts = "web|web-10|gone|bad|value|alue|";
-	for (const char *name; (name = next_text(&texts)) != NULL;)
-		assert_false(machine_is_known(rest, name));
+	EACH_ROW (i, unknown)
+		assert_false(machine_is_known(rest, unknown[i]));
 	expect_next(&rest, "10.0.0.2:1", "web-1", "k=v");
 	buf_free(&b);
 }
@@ -99,14 +105,18 @@ static bool is_valid(struct plain_text key, const char *writer)
 
 TEST(key_has_a_valid_name)
 {
-	const char *good = "$a|$.a..b|$küche|$服务器";
-	const char *bad = "$|$$a|$-a|$a b|$a=b|$*|$\xc3|$\xe2\x80\x8b|a$|küche";
+	static const char *const good[] = { "$a", "$.a..b", "$küche",
+					    "$服务器" };
+	static const char *const bad[] = { "$",     "$$a",           "$-a",
+					   "$a b",  "$a=b",          "$*",
+					   "$\xc3", "$\xe2\x80\x8b", "a$",
+					   "küche" };
 	char long_key[ABOUT_NAME_MAX + 3];
 
-	for (const char *key; (key = next_text(&good)) != NULL;)
-		assert_true(is_valid(text_of(key), ""));
-	for (const char *key; (key = next_text(&bad)) != NULL;)
-		assert_false(is_valid(text_of(key), ""));
+	EACH_ROW (i, good)
+		assert_true(is_valid(text_of(good[i]), ""));
+	EACH_ROW (i, bad)
+		assert_false(is_valid(text_of(bad[i]), ""));
 	assert_false(is_valid((struct plain_text){ "$a\0b", 4 }, ""));
 	snprintf(long_key, sizeof long_key, "$%0*d", ABOUT_NAME_MAX + 1, 1);
 	assert_false(is_valid(text_of(long_key), ""));
@@ -135,7 +145,7 @@ TEST(no_request_for_values_can_name_a_machine)
 	const struct bytes none = { 0 };
 	struct buf b = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(actions); i++)
+	EACH_ROW (i, actions)
 		assert_false(is_allowed(actions[i], "$web", none));
 	add(&b, "a", "x");
 	assert_true(is_allowed(VALUE_IMPORT, NULL, bytes_of(&b)));

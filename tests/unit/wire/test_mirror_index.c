@@ -52,7 +52,7 @@ TEST(only_one_tree_of_plain_names_in_canonical_form_is_valid)
 		{ PART "1\n", "p0 a|e0 |", "no index" },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		expect(rows[i][0], rows[i][1], rows[i][2]);
 }
 
@@ -117,7 +117,7 @@ TEST(only_keys_of_the_exact_shape_are_parts)
 	assert_int_equal(
 		mirror_folder_key_length(text_of("file~m/@part/A_1-" HEX "-1")),
 		6);
-	for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+	EACH_ROW (i, others)
 		assert_int_equal(mirror_folder_key_length(text_of(others[i])),
 				 0);
 }

@@ -28,7 +28,7 @@ TEST(a_name_needs_a_key_of_its_own_lines)
 		name_list_parse(BYTES("an " A "\nOffice " A "\nan " B
 				      "\ntill22 " A "\n" LONGEST " " B));
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(name_list_check_reservation(&l, rows[i].name,
 							     rows[i].key),
 				 rows[i].claim);
@@ -46,7 +46,7 @@ TEST(blanks_comments_and_line_ends_do_not_matter)
 		"seedpeer-reserved-names 1\nx " A,
 	};
 
-	for (size_t i = 0; i < COUNT_OF(texts); i++) {
+	EACH_ROW (i, texts) {
 		struct name_list l =
 			name_list_parse(texts[i], strlen(texts[i]));
 
@@ -84,7 +84,7 @@ TEST(a_fault_closes_all_names)
 		{ BYTES("seedpeer-reserved-names 2\nx " A), 1, "version" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct name_list l = name_list_parse(rows[i].text, rows[i].n);
 
 		assert_non_null(l.fault);

@@ -53,7 +53,7 @@ TEST(a_key_is_owned_if_its_third_word_looks_like_an_id)
 		{ "a", "" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		size_t n = strlen(rows[i].key);
 		char *key = exact_copy(rows[i].key, n);
 		struct plain_text owner =
@@ -192,7 +192,7 @@ TEST(a_machine_with_the_stored_key_of_a_file_is_stray)
 		{ "$:", 1, 96, false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct buf b = { 0 };
 		struct record r;
 

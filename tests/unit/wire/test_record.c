@@ -45,7 +45,7 @@ TEST(is_invalid_if_cut_short_or_damaged)
 
 	for (size_t n = 1; n <= sizeof sample; n++)
 		assert_int_equal(is_valid(sample, n), n == sizeof sample);
-	for (size_t i = 0; i < COUNT_OF(damage); i++) {
+	EACH_ROW (i, damage) {
 		memcpy(copy, sample, sizeof copy);
 		copy[damage[i].at] = damage[i].byte;
 		assert_false(is_valid(copy, sizeof copy));
@@ -67,7 +67,7 @@ TEST(keeps_its_limits)
 			   &(struct record){
 				   text_of("k"),
 				   .writer = { name, WRITER_MAX + over } });
-		for (size_t i = 0; i < COUNT_OF(b); i++) {
+		EACH_ROW (i, b) {
 			assert_int_equal(records_are_valid(bytes_of(&b[i])),
 					 !over);
 			buf_free(&b[i]);
@@ -144,16 +144,23 @@ TEST(is_read_from_a_json_line)
 
 TEST(is_not_read_from_an_invalid_line)
 {
-	const char *lines = "[]|{'key':'a'|{'data':''}|{'key':1,'data':''}|"
-			    "{'key':'','data':''}|{'key':'a.*','data':''}|"
-			    "{'key':'a'}|{'key':'a','deleted':false}|"
-			    "{'key':'a','data':1}|"
-			    "{'key':'a','data':'A','encoding':'base64'}|"
-			    "{'key':'a','data':'','encoding':'hex'}";
+	static const char *const lines[] = {
+		"[]",
+		"{'key':'a'",
+		"{'data':''}",
+		"{'key':1,'data':''}",
+		"{'key':'','data':''}",
+		"{'key':'a.*','data':''}",
+		"{'key':'a'}",
+		"{'key':'a','deleted':false}",
+		"{'key':'a','data':1}",
+		"{'key':'a','data':'A','encoding':'base64'}",
+		"{'key':'a','data':'','encoding':'hex'}",
+	};
 	struct buf b = { 0 };
 
-	for (const char *line; (line = next_text(&lines)) != NULL;)
-		assert_non_null(read_line(line, &b));
+	EACH_ROW (i, lines)
+		assert_non_null(read_line(lines[i], &b));
 	assert_int_equal(b.len, 0);
 }
 

@@ -22,7 +22,7 @@ TEST(fields_are_read_as_json)
 		{ "", false, "", 0 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct answer_field f = answer_field(rows[i].text, "a");
 
 		if (f.found != rows[i].found || f.number != rows[i].number ||

@@ -45,7 +45,7 @@ TEST(a_lan_is_asked_less_often_the_more_files_it_has_lacked)
 		{ LAN_FOLLOWER, 999, 64 },  { LAN_LEADER, 999, 2097150 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(batching_lan_quota((enum lan_role)rows[i][0],
 						    rows[i][1]),
 				 rows[i][2]);

@@ -17,7 +17,7 @@ TEST(each_error_has_its_status)
 		{ ECANCELED, VALUE_FAILED },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(file_status_from_errno(rows[i][0]),
 				 rows[i][1]);
 }
@@ -31,7 +31,7 @@ TEST(only_a_refusal_after_a_lost_connection_becomes_a_failure)
 		{ VALUE_UNCONFIRMED, VALUE_UNCONFIRMED },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		assert_int_equal(file_upload_status(rows[i][0], false),
 				 rows[i][0]);
 		assert_int_equal(file_upload_status(rows[i][0], true),
@@ -55,7 +55,7 @@ TEST(only_time_without_progress_counts)
 		{ VALUE_FULL, false, true, 50, 110, false },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct msg_value_reply m = { .status = rows[i].status,
 					     .more = rows[i].more,
 					     .progress = rows[i].progress };

@@ -19,7 +19,7 @@ TEST(the_window_is_what_was_recently_delivered)
 		{ 9000, 65536, 2600, 2048 }, { 0, 1 << 30, 0, 4 << 20 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct pace p = pace_from_rtt(rows[i][0]);
 
 		pace_record_request(&p, 0, rows[i][1]);
@@ -36,7 +36,7 @@ TEST(a_prompt_first_block_widens_the_window_once)
 		{ 100, 100, 8192 },  { 1, 1, 2048 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct pace p = pace_from_rtt(rows[i][0]);
 
 		pace_record_delivery(&p, rows[i][1], fill(&p, 0));
@@ -111,7 +111,7 @@ TEST(a_queue_on_a_slow_uplink_shortens_the_window)
 		{ 40960, 300, 0, 12288 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct pace p = pace_from_rtt(150);
 
 		pace_record_request(&p, 0, rows[i][0]);

@@ -105,7 +105,7 @@ TEST(rounds_for_new_links_make_no_pause_longer_than_the_lack)
 		     { 45000, 45000 },
 		     { 700000, 600000 } };
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		int64_t now_ms = 5000000;
 		struct search s = { .failures = 20,
 				    .progress_ms = now_ms - rows[i].lack_ms,
@@ -187,7 +187,7 @@ TEST(the_cost_of_a_source)
 		/* clang-format on */
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(search_source_cost(&rows[i].s, &rows[i].f,
 						    &rows[i].source),
 				 rows[i].cost);

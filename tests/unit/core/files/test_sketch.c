@@ -151,7 +151,7 @@ TEST(a_sketch_has_few_chunks_that_add_up_to_its_part)
 	struct chunk_index *x = index_of(sizeof base);
 	struct chunk_reader r = { read_base, base, x };
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct msg_part m = { .length = rows[i].length,
 				      .packed = rows[i].packed };
 

@@ -16,7 +16,7 @@ TEST(only_a_budget_allows_a_shorter_or_packed_answer)
 		{ 2048, 6144, 9, false },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct msg_part request = { .length = 5000,
 					    .budget = rows[i].budget };
 		struct msg_part answer = { .length = rows[i].length,

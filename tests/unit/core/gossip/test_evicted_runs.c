@@ -69,7 +69,7 @@ static const struct {
 
 TEST(the_user_missed_what_is_gone_at_all_neighbors)
 {
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct fixture *f = fixture_back(3);
 
 		print_message("row %zu\n", i);

@@ -491,7 +491,7 @@ TEST(a_slow_carrier_gets_one_more_beside_it_if_the_uplink_is_idle)
 		     { 100, 300, true, 0 },
 		     { 300, 300, true, 0 } };
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct fixture *f = with_carrier(RELAYED);
 		struct link_state *l = f->node->n.links;
 		link_set told = 0;

@@ -57,7 +57,7 @@ TEST(warning_names_the_large_blocks_within_reach)
 	};
 	struct range v = { other_run(1), 100, 120 };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct fixture *f = after(rows[i].story);
 		const struct msg_have *m;
 
@@ -174,7 +174,7 @@ TEST(warning_limits_the_requests_that_overtake_from_its_seq_on)
 		{ 257, 32768, 2, 256 }, { 257, UINT64_C(1) << 32, 1, 1 },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
 
 		warn(f, 1, 10, 12288);
@@ -256,7 +256,7 @@ TEST(estimate_rises_at_once_and_falls_as_a_mean)
 	};
 	struct size_estimate e = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(steps); i++) {
+	EACH_ROW (i, steps) {
 		size_estimate_add(&e, steps[i].size, steps[i].count);
 		assert_int_equal(e.each, steps[i].each);
 	}
@@ -273,7 +273,7 @@ TEST(map_merges_only_stretches_that_are_close_and_alike)
 	};
 	struct size_map map = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(added); i++)
+	EACH_ROW (i, added)
 		size_map_add(&map, added[i], 29);
 	assert_memory_equal(&map, &want, sizeof map);
 }
@@ -288,12 +288,12 @@ TEST(full_map_merges_the_closest_pair_unless_a_stretch_has_passed)
 					    { 600, 600 }, { 700, 705 } };
 	struct size_map map = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(seqs); i++)
+	EACH_ROW (i, seqs)
 		size_map_add(&map,
 			     (struct size_stretch){ seqs[i], seqs[i], 2000 },
 			     100);
 	size_map_add(&map, (struct size_stretch){ 900, 900, 2000 }, 101);
-	for (size_t i = 0; i < COUNT_OF(want); i++) {
+	EACH_ROW (i, want) {
 		assert_int_equal(map.v[i].first, want[i].first);
 		assert_int_equal(map.v[i].last, want[i].last);
 	}
@@ -357,7 +357,7 @@ TEST(extreme_warning_does_not_stop_a_run)
 {
 	static const uint64_t seqs[] = { 1, 257, SEQ_MAX - 9 };
 
-	for (size_t i = 0; i < COUNT_OF(seqs); i++) {
+	EACH_ROW (i, seqs) {
 		struct fixture *f = after("0 holds a1-2000; ask 0 a1-256");
 
 		warn(f, 1, seqs[i], SEQ_MAX);
@@ -410,7 +410,7 @@ TEST(extreme_stretches_stay_apart)
 		{ 4096, 4096, UINT64_C(1) << 52 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(far); i++) {
+	EACH_ROW (i, far) {
 		struct size_map map = { { { 1, 1, 4096 } } };
 
 		size_map_add(&map, far[i], 1);

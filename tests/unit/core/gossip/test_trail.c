@@ -402,7 +402,7 @@ TEST(only_a_neighbor_that_keeps_up_its_rate_is_waited_for)
 		{ true, 2000, true, false }, { true, 6000, true, true },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+	EACH_ROW (i, cases) {
 		struct fixture *f = fixture_trailing(
 			cases[i].relayed ? relayed_addr(1) : number_addr(1));
 

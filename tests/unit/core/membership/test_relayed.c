@@ -91,21 +91,24 @@ TEST(switches_at_once_behind_a_router_that_forwards_nothing)
 		{ "relay = no", "nnn", OUTSIDE, .disabled = true },
 	};
 
-	for (size_t i = 0; i < 10 * COUNT_OF(sites); i++) {
-		const struct site *site = &sites[i / 10];
-		struct node_options o = { .learn_address = !site->bound,
-					  .rng_seed = i };
-		struct fixture *f;
-		unsigned rounds;
+	EACH_NAMED_ROW (i, sites) {
+		for (size_t k = 0; k < 10; k++) {
+			const struct site *site = &sites[i];
+			struct node_options o = { .learn_address = !site->bound,
+						  .rng_seed = 10 * i + k };
+			struct fixture *f;
+			unsigned rounds;
 
-		if (!site->disabled)
-			o.relayed = relayed_addr(SELF);
-		f = node_at(host_addr(INSIDE, PORT), strlen(site->seeds), o);
-		rounds = rounds_until_relayed(f, *site);
-		if ((rounds > 0) != site->relayed ||
-		    (rounds > 1 && strpbrk(site->seeds, "o-") == NULL))
-			fail_msg("%s: %u rounds", site->name, rounds);
-		fixture_free(f);
+			if (!site->disabled)
+				o.relayed = relayed_addr(SELF);
+			f = node_at(host_addr(INSIDE, PORT),
+				    strlen(site->seeds), o);
+			rounds = rounds_until_relayed(f, *site);
+			if ((rounds > 0) != site->relayed ||
+			    (rounds > 1 && strpbrk(site->seeds, "o-") == NULL))
+				fail_msg("%s: %u rounds", site->name, rounds);
+			fixture_free(f);
+		}
 	}
 }
 
@@ -219,19 +222,24 @@ TEST(an_address_is_kept_while_a_majority_can_reach_it)
 		{ "outage in a cloud", "iii", OUTSIDE, INSIDE, { 1, 90000 } },
 	};
 
-	for (size_t i = 0; i < 20 * COUNT_OF(regions); i++) {
-		const struct region *r = &regions[i / 20];
-		struct fixture *f = wildcard_node(strlen(r->seeds), i);
-		struct addr want = r->ends_at == RELAYED
-					   ? relayed_addr(SELF)
-					   : host_addr(r->ends_at, PORT);
-		int64_t ms = settle_in(f, r);
+	EACH_NAMED_ROW (i, regions) {
+		for (size_t k = 0; k < 20; k++) {
+			const struct region *r = &regions[i];
+			struct fixture *f =
+				wildcard_node(strlen(r->seeds), 20 * i + k);
+			struct addr want =
+				r->ends_at == RELAYED
+					? relayed_addr(SELF)
+					: host_addr(r->ends_at, PORT);
+			int64_t ms = settle_in(f, r);
 
-		if (!addr_equal(&node_self(f->node)->addr, &want) || ms > 7000)
-			fail_msg("%s: %s after %d ms", r->name,
-				 addr_text(&node_self(f->node)->addr).s,
-				 (int)ms);
-		fixture_free(f);
+			if (!addr_equal(&node_self(f->node)->addr, &want) ||
+			    ms > 7000)
+				fail_msg("%s: %s after %d ms", r->name,
+					 addr_text(&node_self(f->node)->addr).s,
+					 (int)ms);
+			fixture_free(f);
+		}
 	}
 }
 
@@ -293,7 +301,7 @@ TEST(a_listed_peer_switches_on_request_if_it_may)
 	};
 	const struct event relay = { .kind = EV_RELAY };
 
-	for (size_t i = 0; i < COUNT_OF(sites); i++) {
+	EACH_ROW (i, sites) {
 		struct site site = sites[i];
 		size_t seeds = strlen(site.seeds);
 		struct node_options o = { 0 };
@@ -506,7 +514,7 @@ TEST(neither_rotation_nor_urgency_takes_a_needed_backbone_link)
 	f->config.overlay.links_max = 3;
 	assert_int_equal(unlisted_asks(f, 3, 0, true), LINK_NONE);
 	f->config.overlay.links_max = 4;
-	for (unsigned i = 0; i < COUNT_OF(dialed); i++) {
+	EACH_ROW (i, dialed) {
 		struct identity id = dialed[i];
 
 		f->now++;

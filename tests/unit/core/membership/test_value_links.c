@@ -272,7 +272,7 @@ TEST(programs_direct_daemons_and_lone_ones_keep_their_period)
 				beside_programs(number_addr(SELF), true),
 				node_at(relayed_addr(SELF), true) };
 
-	for (size_t i = 0; i < COUNT_OF(v); i++) {
+	EACH_ROW (i, v) {
 		assert_true(renew(v[i], NULL, 0) > PERIOD_MS / 2);
 		fixture_free(v[i]);
 	}

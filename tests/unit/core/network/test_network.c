@@ -105,7 +105,7 @@ TEST(each_peer_registers_with_a_majority_of_the_seeds)
 	static const unsigned seeds[] = { 1, 2, 3, 5 };
 	char options[] = "--seeds N";
 
-	for (unsigned i = 0; i < COUNT_OF(seeds); i++) {
+	EACH_ROW (i, seeds) {
 		struct sim *s;
 		uint32_t peer;
 

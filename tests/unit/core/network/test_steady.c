@@ -47,7 +47,7 @@ TEST(steady_relayed_daemons_rotate_every_tenth_period_and_stay_listed)
 {
 	static const uint32_t shops[] = { 8, 60 }; /* 60 overfill the servers */
 
-	for (unsigned i = 0; i < COUNT_OF(shops); i++) {
+	EACH_ROW (i, shops) {
 		struct sim *s = fleet("--seeds 3 --writes 1 --through-codec", 3,
 				      shops[i]);
 

@@ -36,7 +36,7 @@ TEST(a_batch_rests_only_after_a_hang_that_kept_others_out)
 		{ BATCH(2, 5, 0), hung, 0, false }, /* beside an idle one */
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct post_handler h = { 0 };
 		int64_t now_ms;
 
@@ -98,7 +98,7 @@ TEST(a_handler_fails_until_the_failed_queue_moves)
 	};
 	struct post_handler h = { 0 };
 
-	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+	EACH_ROW (i, steps) {
 		post_record_verdict(&h, BATCH(steps[i].run, 0, steps[i].posts),
 				    steps[i].verdict, (int64_t)i);
 		assert_int_equal(h.failing_until_ms, steps[i].until_ms);

@@ -25,7 +25,7 @@ TEST(only_a_failure_of_the_handler_or_the_line_shrinks_the_batches)
 		{ { 4000, true }, { 4000, true }, POST_ABSENT, true },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct post_size s = post_next_batch_size(
 			rows[i].before, rows[i].outcome, rows[i].was_quick);
 
@@ -76,7 +76,7 @@ TEST(batches_are_paced_and_retries_back_off)
 		  { 0, 1800500, .retry_ms = 1800000 } },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct post_pace p = post_schedule_next_attempt(
 			(struct post_pace){ .retry_ms = rows[i].retry_ms },
 			(struct post_attempt){ 100, 200, rows[i].had_posts,
@@ -109,7 +109,7 @@ TEST(a_sender_continues_at_the_mark)
 		{ { 15, 7, 1 }, { 15, 7, 2 }, 7, 15 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct post_resume_input f = { rows[i].mark, rows[i].own,
 					       11,           20,
 					       15,           rows[i].run };
@@ -145,7 +145,7 @@ TEST(queues_share_half_of_the_limit_for_handled_posts)
 		{ { 1 << 26, 1, 0, 65535, 0, true }, 0 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(post_bytes_to_trim(&rows[i].space),
 				 rows[i].excess);
 }
@@ -169,7 +169,7 @@ TEST(busy_is_no_failure_and_absent_is_no_fault)
 		{ "disk", POST_ANSWERED, true, true, true, true },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		const char *cause = post_wait_cause(
 			rows[i].last, rows[i].is_full, rows[i].disk_fails);
 

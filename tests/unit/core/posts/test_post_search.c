@@ -55,7 +55,7 @@ TEST(a_status_blames_the_data_the_handler_or_neither)
 		{ ANSWER_NO_HANDLER, 0, BLAME_HANDLER, BLAME_HANDLER },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		assert_int_equal(
 			post_blame(rows[i].verdict, false, rows[i].status),
 			rows[i].of_command);
@@ -84,7 +84,7 @@ TEST(receipts_count_from_the_first_byte_in_order_and_within_the_offer)
 	struct post_batch b = batch_of(1, 0, "abc"),
 			  offer = post_batch_split(&b, 2);
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct bytes output = { (const void *)rows[i].output,
 					strlen(rows[i].output) };
 
@@ -129,7 +129,7 @@ TEST(a_search_sets_aside_only_a_post_that_was_rejected_alone)
 		{ "a?c", " a?c", RETRY_MS, 0, false },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct post_suspects suspects = { 0 };
 		struct post_batch b = batch_of(7, 0, rows[i].posts);
 		struct post_search s = post_search_begin(&b, true, &suspects,
@@ -196,7 +196,7 @@ TEST(unknown_failures_set_one_post_aside_until_another_is_stored)
 	};
 	struct post_suspects suspects = { 0 };
 
-	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
+	EACH_ROW (i, steps)
 		assert_int_equal(sets_aside(&suspects, steps[i].run,
 					    steps[i].after, steps[i].posts,
 					    steps[i].now_ms),
@@ -255,7 +255,7 @@ TEST(after_progress_a_turn_lasts_250_ms_or_as_long_as_the_rivals_run)
 		{ 10000, 300000, SEARCH_END },
 	};
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct post_suspects suspects = { 0 };
 		struct post_search s = moved_search(&suspects);
 

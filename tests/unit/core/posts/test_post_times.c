@@ -119,7 +119,7 @@ TEST(a_malformed_value_has_no_lines)
 		"9,65535:5,65535:5,1:5",
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		if (post_times_count(rows[i]) != 0)
 			fail_msg("%s is taken", rows[i]);
 }
@@ -166,7 +166,7 @@ TEST(a_post_is_dated_after_the_last_one_but_never_after_now)
 		{ "before 1970", "2000000000000000000,3:0", 0, { 1, 1, 1 } },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct post_timestamps d = { 1000, 9000,
 					     .last_wall_ms = rows[i].last_ms };
 

@@ -29,7 +29,7 @@ TEST(the_limit_is_what_the_line_answers_in_time)
 		{ 40000, 300, { 5000, 0, 0 }, 40000 },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(post_window_limit(rows[i].limit,
 						   rows[i].unanswered,
 						   rows[i].trip),
@@ -53,7 +53,7 @@ TEST(it_shrinks_for_good_only_if_that_reduces_the_delay)
 		{ 2, 0, 0, 65536, 1024, 4096, false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct post_window w = { rows[i].first,
 					 .has_rival = rows[i].has_rival };
 
@@ -83,7 +83,7 @@ TEST(a_batch_goes_ahead_if_posts_wait_and_half_of_it_fits)
 		{ 8192, 100, 5, false },   { 8192, 0, 6, false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct post_window w = { .limit = rows[i].limit };
 
 		post_window_add(&w,

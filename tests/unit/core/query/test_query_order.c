@@ -52,7 +52,7 @@ TEST(each_queue_has_its_order)
 		{ 200, { { 90000, 0 }, { 5000, 0 }, { 0, 0 } }, "abc" },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct query_turn turns[4], *list = NULL;
 		struct work_time work = { 0 };
 		char order[5] = "";
@@ -93,7 +93,7 @@ TEST(a_few_slow_answers_make_no_query_hopeless)
 		{ { 100, 100, 100, 2000, 2000, 2000, 2000, 2000 }, false },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct work_time work = { 0 };
 		struct query_turn fresh = { .work = &work,
 					    .arrived_ms = NOW,

@@ -42,7 +42,7 @@ TEST(a_query_waits_only_if_its_turn_comes_in_time)
 		{ { { 1, 86400000 }, { 200, 10 } }, 0, 300, 30000, true },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct answer_pace p = { 0 };
 		int64_t now_ms;
 

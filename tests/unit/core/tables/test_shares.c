@@ -43,12 +43,16 @@ TEST(names_only_a_majority_in_any_order)
 	/* clang-format on */
 	char text[3 * SHARE_NAME_MAX];
 
-	for (size_t i = 0; i < ITEMS * (sizeof rows / sizeof *rows); i++) {
-		struct shares s = measure(rows[i / ITEMS].items, ITEMS, i);
+	EACH_ROW (i, rows) {
+		for (size_t k = 0; k < ITEMS; k++) {
+			struct shares s =
+				measure(rows[i].items, ITEMS, i * ITEMS + k);
 
-		(void)snprintf(text, sizeof text, "%s=%u %s=%u", s.writer.name,
-			       s.writer.percent, s.keys.name, s.keys.percent);
-		assert_string_equal(text, rows[i / ITEMS].expected);
+			(void)snprintf(text, sizeof text, "%s=%u %s=%u",
+				       s.writer.name, s.writer.percent,
+				       s.keys.name, s.keys.percent);
+			assert_string_equal(text, rows[i].expected);
+		}
 	}
 }
 

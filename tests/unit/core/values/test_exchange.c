@@ -458,7 +458,7 @@ EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
 	put("large", LARGE);
 	assert_int_equal(table()->file_bytes, 0);
 	assert_in_range(add_many_files(), 80000, 120000);
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		unsigned links = 0;
 
 		print_message("row %zu\n", i);
@@ -706,7 +706,7 @@ EXCHANGE_TEST(awaits_a_first_link_longer_only_if_the_network_answers)
 		  EXCHANGE_NONE },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
+	EACH_ROW (i, rows)
 		assert_int_equal(state_in(rows[i].setting), rows[i].state);
 }
 

@@ -365,7 +365,7 @@ OWNED_TEST(the_window_follows_the_line)
 	f->node->n.links[0].info.rtt_ms = 200;
 	f->node->n.links[0].uplink.least_ms = 200;
 	put_owned(1200);
-	for (size_t i = 0; i < COUNT_OF(rounds); i++) {
+	EACH_ROW (i, rounds) {
 		assert_int_equal(fill_window(), rounds[i][0]);
 		f->now += rounds[i][1];
 		reply_to_ping(0);

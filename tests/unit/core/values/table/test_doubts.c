@@ -107,7 +107,7 @@ DOUBTS_TEST(a_damaged_line_stands_for_all_keys_and_an_unfinished_one_for_none)
 		{ OWNED "\x01\n" OWNED "a\n", 0, true },
 	};
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		doubts_restore(&d, text_of(rows[i].lines));
 		assert_int_equal(d.count, rows[i].count);
 		assert_int_equal(has(OWNED "other"), rows[i].all);

@@ -139,7 +139,7 @@ TEST(hints_only_at_patterns_that_miss_as_they_are)
 	char filter[] = "app/ db none old/ x.* x>";
 	struct buf records = { 0 }, out = { 0 };
 
-	for (size_t i = 0; i < COUNT_OF(keys); i++)
+	EACH_ROW (i, keys)
 		record_add(&records, &(struct record){ .key = text_of(keys[i]),
 						       .deleted = i == 3 });
 	key_filter_hint(filter, exists, &records, &out);
@@ -197,7 +197,7 @@ TEST(reads_few_keys_that_do_not_match)
 		struct value_table t = { 0 };
 
 		fill(&t, *separator);
-		for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+		EACH_ROW (i, texts)
 			assert_true(keys_read(&t, texts[i]) < 100);
 		table_free(&t);
 	}

@@ -150,7 +150,7 @@ TEST(never_raises_the_version_of_a_repeated_write)
 	const struct stamp_options how = { text_of("me"), 100, TABLE_UNLIMITED,
 					   TABLE_UNLIMITED, true };
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct buf write = { 0 }, out = { 0 };
 		struct value_table t = { 0 };
 
@@ -255,7 +255,7 @@ TEST(limits_live_data_and_marks_apart)
 	assert_int_equal(merge(&t, "file~gone", 1, 50), ERR_OK);
 	assert_true(t.live == 1 && t.live_bytes == t.bytes);
 	assert_int_equal(merge(&t, "file~gone", 2, DELETED), ERR_OK);
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	EACH_ROW (i, rows) {
 		struct stamp_options how = { text_of("w"), 1, rows[i].limit,
 					     rows[i].mark_limit, false };
 		struct buf in = { 0 }, out = { 0 };
@@ -327,7 +327,7 @@ TEST(ordinary_values_and_deletions_keep_no_owner_from_writing)
 
 	assert_int_equal(merge(&t, "a", 1, 1000), ERR_OK);
 	assert_int_equal(merge(&t, "gone", 1, DELETED), ERR_OK);
-	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+	EACH_ROW (i, rows) {
 		struct stamp_options how = { .limit = rows[i].limit,
 					     .mark_limit = rows[i].mark_limit };
 		struct buf writes = { 0 }, out = { 0 };

@@ -2,7 +2,6 @@
 
 #include "test.h"
 
-#define ROWS(rows) for (size_t i = 0; i < sizeof(rows) / sizeof *(rows); i++)
 #define WAITS (-1)
 #define OUTLOOK(table, exchange, company, disk)                       \
 	{                                                             \
@@ -47,8 +46,7 @@ TEST(a_miss_and_a_list_need_a_table_that_lacks_nothing)
 		  WAITS },
 	};
 
-	ROWS(rows)
-	{
+	EACH_ROW (i, rows) {
 		const struct value_outlook *o = &rows[i].o;
 		bool knows = rows[i].list == VALUE_OK;
 
@@ -104,8 +102,7 @@ TEST(a_read_that_ends_before_the_first_values_warns)
 		  VALUE_OK },
 	};
 
-	ROWS(rows)
-	{
+	EACH_ROW (i, rows) {
 		struct value_outlook o = rows[i].o;
 		struct value_result r;
 
@@ -137,8 +134,8 @@ TEST(a_write_begins_only_if_something_can_acknowledge_it)
 		{ OUTLOOK(COMPLETE, RUNNING, SHARED, FAILING), true },
 	};
 
-	ROWS(rows)
-	assert_int_equal(value_may_write(&rows[i].o), rows[i].may);
+	EACH_ROW (i, rows)
+		assert_int_equal(value_may_write(&rows[i].o), rows[i].may);
 }
 
 TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
@@ -180,8 +177,7 @@ TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
 		{ VALUES_SINGLE, DISK_NONE, 0, WRITE_ACKNOWLEDGED, false },
 	};
 
-	ROWS(rows)
-	{
+	EACH_ROW (i, rows) {
 		unsigned facts = rows[i].facts;
 		struct value_outlook o = { .company = rows[i].company,
 					   .disk = rows[i].disk,
@@ -213,8 +209,7 @@ TEST(a_distant_neighbor_gets_longer_but_leaves_time_for_the_disk)
 		{ 4000, 9000, WRITE_NEEDS_SYNC },
 	};
 
-	ROWS(rows)
-	{
+	EACH_ROW (i, rows) {
 		struct value_outlook o = { .company = VALUES_SHARED,
 					   .disk = DISK_WORKING };
 		struct pending_write w = { 1, rows[i].age_ms, .far_ms = 3000,
@@ -240,8 +235,7 @@ TEST(a_doubt_turns_a_miss_into_unknown_and_gives_other_reads_a_warning)
 		{ VALUE_FOLLOW, false, false, VALUE_OK },
 	};
 
-	ROWS(rows)
-	{
+	EACH_ROW (i, rows) {
 		struct value_outlook o =
 			OUTLOOK(COMPLETE, DONE, SHARED, WORKING);
 		struct value_result r;
@@ -284,8 +278,7 @@ TEST(an_owned_write_needs_a_neighbor_with_seals_or_the_disk)
 		{ 5, DISK_NONE, WRITE_ACKNOWLEDGED, true, false, false },
 	};
 
-	ROWS(rows)
-	{
+	EACH_ROW (i, rows) {
 		struct value_outlook o = { .company = VALUES_SHARED,
 					   .disk = rows[i].disk,
 					   .taken = 5,
