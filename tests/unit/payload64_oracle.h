@@ -57,8 +57,9 @@ static inline bool check_decoding64(const void *given, size_t n)
 		size_t length = p->scan(text, n, &bytes);
 
 		assert_int_equal(length == n, valid);
-		assert_true(base64_decode(text, length, expected, n, &size) ==
-			    ERR_OK);
+		assert_int_equal(
+			base64_decode(text, length, expected, n, &size),
+			ERR_OK);
 		assert_int_equal(bytes, size);
 		check_prefix64(p, text, expected, size);
 		check_prefix64(p, text, expected, size / 2);

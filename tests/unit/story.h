@@ -97,7 +97,8 @@ static inline int64_t story_number(const struct story *s, unsigned i)
 
 	assert_non_null(s->words[i]);
 	n = strtoll(s->words[i], &end, 10);
-	assert_true(end != s->words[i] && *end == '\0');
+	assert_ptr_not_equal(end, s->words[i]);
+	assert_int_equal(*end, '\0');
 	return n;
 }
 
@@ -330,7 +331,7 @@ static inline void story_compare(const struct story *s, const struct range *got,
 		while (k < n && !(identity_equal(&got[k].run, &r->run) &&
 				  got[k].first == r->first))
 			k++;
-		assert_true(k < n);
+		assert_compare(k, <, n);
 		assert_int_equal(got[k].last, r->last);
 	}
 }
@@ -340,7 +341,7 @@ static inline void story_check_lost(const struct story *s)
 	struct range got[STORY_WORDS];
 	size_t n = effect_count(s->f, EF_LOST);
 
-	assert_true(n <= COUNT_OF(got));
+	assert_compare(n, <=, COUNT_OF(got));
 	for (size_t i = 0; i < n; i++)
 		got[i] = effect_at(s->f, EF_LOST, i)->lost;
 	story_compare(s, got, n);
@@ -352,7 +353,7 @@ static inline void story_check_runs(const struct story *s,
 	struct range got[STORY_WORDS] = { 0 };
 
 	assert_int_equal(m->all, story_says(s, "all"));
-	assert_true(m->runs.n <= COUNT_OF(got));
+	assert_compare(m->runs.n, <=, COUNT_OF(got));
 	for (size_t i = 0; i < m->runs.n; i++)
 		got[i].run = m->runs.v[i];
 	story_compare(s, got, m->runs.n);
@@ -457,7 +458,7 @@ static inline void story_count(const struct story *s)
 
 	while (i < COUNT_OF(counts) && !story_is(s, 1, counts[i].what))
 		i++;
-	assert_true(i < COUNT_OF(counts));
+	assert_compare(i, <, COUNT_OF(counts));
 	assert_int_equal(counts[i].n, story_number(s, 2));
 }
 
@@ -523,7 +524,7 @@ static inline void story_tell(struct story *s, const char *sentence, size_t n)
 	char copy[sizeof story_sentence], *rest = copy;
 	unsigned count = 0;
 
-	assert_true(n < sizeof copy);
+	assert_compare(n, <, sizeof copy);
 	memcpy(copy, sentence, n);
 	copy[n] = '\0';
 	memcpy(story_sentence, copy, n + 1);
@@ -532,7 +533,7 @@ static inline void story_tell(struct story *s, const char *sentence, size_t n)
 	while ((s->words[count] = strtok_r(rest, " ", &rest)) != NULL) {
 		s->range_count += story_range(s, s->words[count],
 					      &s->ranges[s->range_count]);
-		assert_true(++count < STORY_WORDS);
+		assert_compare(++count, <, STORY_WORDS);
 	}
 	if (count == 0)
 		return;
@@ -555,7 +556,7 @@ play(struct fixture *f, const char *format, ...)
 	va_start(args, format);
 	n = (size_t)vsnprintf(text, sizeof text, format, args);
 	va_end(args);
-	assert_true(n < sizeof text);
+	assert_compare(n, <, sizeof text);
 	for (const char *at = text; *at != '\0'; at += n + (at[n] == ';')) {
 		n = strcspn(at, ";");
 		story_tell(&s, at, n);

@@ -14,7 +14,7 @@ static inline char *next_text(const char **list)
 	if (*list == NULL)
 		return NULL;
 	n = strcspn(*list, "|");
-	assert_true(n < sizeof text);
+	assert_compare(n, <, sizeof text);
 	memcpy(text, *list, n);
 	text[n] = '\0';
 	*list = (*list)[n] == '|' ? *list + n + 1 : NULL;
@@ -30,7 +30,7 @@ static inline const char *json(const char *text)
 	char *out = texts[calls++ % COUNT_OF(texts)];
 	size_t n = strlen(text);
 
-	assert_true(n < sizeof texts[0]);
+	assert_compare(n, <, sizeof texts[0]);
 	for (size_t i = 0; i <= n; i++)
 		out[i] = text[i] == '\'' ? '"' : text[i];
 	return out;

@@ -253,7 +253,7 @@ static void note_aged(void *ctx, const struct sub_event *e)
 	(void)ctx;
 	if (e->kind != SUB_MESSAGES)
 		return;
-	assert_true(aged_count < COUNT_OF(aged));
+	assert_compare(aged_count, <, COUNT_OF(aged));
 	aged[aged_count++] = *e;
 }
 
@@ -288,8 +288,10 @@ TEST(batch_is_cut_into_parts_of_one_age)
 	hear_expiring(f, 5);
 	play(f, "jump 700");
 	read_aged(f, 3);
-	assert_true(aged[0].range.last == 2 && aged[1].range.last == 3);
-	assert_true(aged[2].range.first == 4 && aged[2].range.last == 5);
+	assert_int_equal(aged[0].range.last, 2);
+	assert_int_equal(aged[1].range.last, 3);
+	assert_int_equal(aged[2].range.first, 4);
+	assert_int_equal(aged[2].range.last, 5);
 	assert_int_equal(aged[0].existed_ms, START_MS - 4999);
 	assert_int_equal(aged[1].existed_ms, START_MS - 999);
 	assert_int_equal(aged[2].existed_ms, came_ms);

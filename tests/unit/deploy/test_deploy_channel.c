@@ -21,7 +21,7 @@ static pid_t start_reader(int ends[2], int64_t timeout_ms)
 	assert_true(channel_pair(SOCK_STREAM, ends));
 	assert_true(timeout_ms == 0 || sock_patience(ends[0], timeout_ms));
 	reader = fork();
-	assert_true(reader >= 0);
+	assert_compare(reader, >=, 0);
 	if (reader == 0) {
 		FILE *in = channel_reader(&ends[0]);
 

@@ -20,8 +20,8 @@ TEST(only_a_boot_or_another_mount_replaces_the_mark)
 	assert_memory_equal(&next.mark, &first.mark, sizeof first.mark);
 	assert_string_equal(next.signers, "a");
 	next = mark_renew(fd, "/proc", "", "a,b");
-	assert_true(next.mark.found == first.mark.left);
-	assert_true(next.mark.left != first.mark.left);
+	assert_int_equal(next.mark.found, first.mark.left);
+	assert_int_not_equal(next.mark.left, first.mark.left);
 	assert_string_equal(next.signers, "a,b");
 	close(fd);
 }
@@ -31,9 +31,9 @@ TEST(a_mark_that_cannot_be_written_is_not_reported)
 {
 	int fd = open("/dev/full", O_RDWR | O_CLOEXEC);
 
-	assert_true(fd >= 0);
-	assert_true(mark_renew(fd, "/tmp", "", "").mark.left == 0);
-	assert_true(mark_renew(-1, "/tmp", "", "").mark.left == 0);
+	assert_compare(fd, >=, 0);
+	assert_int_equal(mark_renew(fd, "/tmp", "", "").mark.left, 0);
+	assert_int_equal(mark_renew(-1, "/tmp", "", "").mark.left, 0);
 	close(fd);
 }
 
@@ -60,12 +60,12 @@ TEST(on_a_disk_the_time_of_the_signers_stands_for_a_missing_mark)
 	int fd = mkostemp(signers, O_CLOEXEC);
 
 	assert_int_equal(futimens(fd, dated), 0);
-	assert_true(find("/proc", signers, "", 0) == 50000000007);
-	assert_true(find("/dev/shm", signers, "", 0) == MARK_NONE);
+	assert_int_equal(find("/proc", signers, "", 0), 50000000007);
+	assert_int_equal(find("/dev/shm", signers, "", 0), MARK_NONE);
 	assert_int_equal(futimens(fd, zero), 0);
-	assert_true(find("/proc", signers, "", 0) == MARK_NONE);
+	assert_int_equal(find("/proc", signers, "", 0), MARK_NONE);
 	assert_int_equal(unlink(signers), 0);
-	assert_true(find("/proc", signers, "", 0) == MARK_NONE);
+	assert_int_equal(find("/proc", signers, "", 0), MARK_NONE);
 	close(fd);
 }
 
@@ -73,9 +73,10 @@ TEST(the_mark_of_an_image_is_found_on_any_file_system)
 {
 	const uint64_t image[640 / 8] = { [56 / 8] = 0x0102030405060708 };
 
-	assert_true(find("/proc", "/", image, sizeof image) == image[56 / 8]);
-	assert_true(find("/dev/shm", "/", image, sizeof image) ==
-		    image[56 / 8]);
+	assert_int_equal(find("/proc", "/", image, sizeof image),
+			 image[56 / 8]);
+	assert_int_equal(find("/dev/shm", "/", image, sizeof image),
+			 image[56 / 8]);
 }
 
 /* The layout in docs/formats.md. It has no padding, on 32 or on 64 bits. */

@@ -93,7 +93,7 @@ TEST(the_file_of_a_script_is_removed_even_after_sigterm)
 	struct spawn_end end =
 		run("#!/bin/bash\nprintf '%s\\0' ${0%/*}; kill 0", NULL);
 
-	assert_non_null(strstr(buf_said(&end.output), "/seedpeer-run."));
+	assert_contains(buf_said(&end.output), "/seedpeer-run.");
 	assert_int_equal(access(buf_said(&end.output), F_OK), -1);
 	buf_free(&end.output);
 }

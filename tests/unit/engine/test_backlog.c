@@ -140,7 +140,7 @@ static int64_t sent_time(int64_t ttl_ms)
 	struct message m;
 
 	backlog_send(&b, &out);
-	assert_true(out.len > FRAME_HEAD_BYTES);
+	assert_compare(out.len, >, FRAME_HEAD_BYTES);
 	assert_int_equal(codec_decode(out.data + FRAME_HEAD_BYTES,
 				      out.len - FRAME_HEAD_BYTES, &m, NULL),
 			 ERR_OK);
@@ -228,7 +228,8 @@ TEST_WITH(an_old_daemon_cannot_prove_a_deferred_message_unsent, set_up,
 	assert_int_equal(b.journal, 7);
 	defer_and_disconnect();
 	backlog_copy_deferred(&b, NULL);
-	assert_true(b.journal != 7 && b.journal != 0);
+	assert_int_not_equal(b.journal, 7);
+	assert_int_not_equal(b.journal, 0);
 }
 
 TEST_WITH(an_abandoned_deferred_message_is_offered_to_the_next_daemon, set_up,

@@ -60,7 +60,7 @@ TEST(burst_is_batched_in_order_and_needs_no_flush)
 	EVENTUALLY(seen.next == COUNT);
 	burst_free(b);
 	assert_int_equal(seen.wrong, 0);
-	assert_true(seen.calls < COUNT);
+	assert_compare(seen.calls, <, COUNT);
 }
 
 TEST(accepted_messages_survive_an_error_of_the_sink)

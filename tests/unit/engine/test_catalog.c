@@ -12,9 +12,13 @@ TEST(content_whose_size_is_corrected_is_no_longer_served_or_evicted)
 	b->served[0] = b->served[1] = 1;
 	b->evicting = true;
 	assert_ptr_equal(catalog_add(&c, &old), b);
-	assert_true(b->served[0] == 1 && b->served[1] == 1 && b->evicting);
+	assert_int_equal(b->served[0], 1);
+	assert_int_equal(b->served[1], 1);
+	assert_true(b->evicting);
 	assert_ptr_equal(catalog_add(&c, &corrected), b);
 	assert_null(catalog_find(&c, &old));
-	assert_true(b->served[0] == 0 && b->served[1] == 0 && !b->evicting);
+	assert_int_equal(b->served[0], 0);
+	assert_int_equal(b->served[1], 0);
+	assert_false(b->evicting);
 	catalog_remove(&c, b, false);
 }

@@ -141,7 +141,7 @@ static bool file_has(const char *suffix, const char *text)
 	assert_non_null(file);
 	n = fread(bytes, 1, sizeof bytes, file);
 	assert_int_equal(fclose(file), 0);
-	assert_true(n < sizeof bytes);
+	assert_compare(n, <, sizeof bytes);
 	return memmem(bytes, n, text, strlen(text)) != NULL;
 }
 
@@ -150,7 +150,8 @@ static void scrub(const char *kept, const char *replaced, bool log_stays)
 	assert_int_equal(db_scrub_wal(db), ERR_OK);
 	assert_true(file_has("", kept));
 	assert_int_equal(file_has("-wal", kept), log_stays);
-	assert_false(file_has("", replaced) || file_has("-wal", replaced));
+	assert_false(file_has("", replaced));
+	assert_false(file_has("-wal", replaced));
 }
 
 TEST_WITH(a_log_of_current_records_is_reused, setup, teardown)
@@ -280,7 +281,7 @@ TEST_WITH(a_start_takes_back_a_time_in_the_future, setup, teardown)
 	assert_int_equal(utime(path_of(""), &later), 0);
 	reopen();
 	assert_int_equal(stat(path_of(""), &st), 0);
-	assert_true(st.st_mtime < later.modtime);
+	assert_compare(st.st_mtime, <, later.modtime);
 }
 
 TEST_WITH(a_stop_leaves_an_empty_log_and_a_later_second, setup, teardown)
@@ -292,7 +293,7 @@ TEST_WITH(a_stop_leaves_an_empty_log_and_a_later_second, setup, teardown)
 	db_free(db);
 	db = NULL;
 	assert_int_equal(stat(path_of(""), &after), 0);
-	assert_true(after.st_mtime > before.st_mtime);
+	assert_compare(after.st_mtime, >, before.st_mtime);
 	assert_int_equal(stat(path_of("-wal"), &after), 0);
 	assert_int_equal(after.st_size, 0);
 }

@@ -50,8 +50,8 @@ static bool defers(struct fixture *f, size_t client)
 	assert_int_equal(write(f->sockets[client], b->bytes, slice_bytes(&all)),
 			 slice_bytes(&all));
 	batch_release(b);
-	assert_true(framed_read_available(&g->conn) &&
-		    guest_handle_frames(&f->host, g));
+	assert_true(framed_read_available(&g->conn));
+	assert_true(guest_handle_frames(&f->host, g));
 	return was_deferred;
 }
 

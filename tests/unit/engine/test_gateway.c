@@ -42,8 +42,8 @@ static void publish_and_read(struct member *me, struct seen *seen)
 	framed_open(&g.conn, pair[0]);
 	framed_open(&client, pair[1]);
 	framed_send_message(&client, &m);
-	assert_true(framed_read_available(&g.conn) &&
-		    guest_handle_frames(&h, &g));
+	assert_true(framed_read_available(&g.conn));
+	assert_true(guest_handle_frames(&h, &g));
 	if (ttl_ms != 0)
 		poll(NULL, 0, 20);
 	guest_send_pending(&h, &g);
@@ -119,6 +119,6 @@ TEST(age_is_told_for_its_message_alone)
 	ttl_ms = 60000;
 	seen = publish_through_daemon(false);
 	ttl_ms = 0;
-	assert_true(seen.message_age_ms >= 19);
+	assert_compare(seen.message_age_ms, >=, 19);
 	assert_int_equal(seen.last_age_ms, 0);
 }

@@ -33,7 +33,8 @@ TEST(the_last_hundred_messages_are_shown_in_order)
 			assert_int_equal(out[i].v.first, next - shown + i);
 			assert_int_equal(out[i].v.last, out[i].v.first);
 			assert_int_equal(out[i].sent, out[i].wall_ms % 2);
-			assert_true(out[i].wall_ms >= (int64_t)out[i].v.last);
+			assert_compare(out[i].wall_ms, >=,
+				       (int64_t)out[i].v.last);
 			batch_release(out[i].v.batch);
 		}
 	}

@@ -97,7 +97,8 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 						    "" } };
 		struct result_table earlier = { 0 }, now = { 0 };
 
-		assert_true(parse(&earlier, r->earlier) && parse(&now, r->now));
+		assert_true(parse(&earlier, r->earlier));
+		assert_true(parse(&now, r->now));
 		assert_true(results_keep_missing_rows(&now, &q, earlier.rows,
 						      earlier.count));
 		if (results_overall_verdict(&now, &q) != r->verdict)
@@ -145,7 +146,8 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 		struct result_table s = { 0 }, round = { 0 };
 		struct buf results = { 0 };
 
-		assert_true(parse(&s, rows[i][0]) && parse(&round, rows[i][1]));
+		assert_true(parse(&s, rows[i][0]));
+		assert_true(parse(&round, rows[i][1]));
 		results_merge_receipts(&s, &round);
 		for (struct result_row *r = s.rows; r < s.rows + s.count; r++)
 			buf_fmt(&results, "%s%s ", outcome_to_word(r->outcome),
@@ -161,12 +163,12 @@ TEST(a_clone_gives_no_receipt_after_a_round_that_has_left_it_out)
 {
 	struct result_table s = { 0 }, alone = { 0 }, clone = { 0 };
 
-	assert_true(parse(&s, ALL "unreachable\t0" B "ok\t1" B_MOVED) &&
-		    parse(&alone, ALL "unconfirmed\t0" B) &&
-		    parse(&clone, ALL "ok\t1" B_MOVED));
+	assert_true(parse(&s, ALL "unreachable\t0" B "ok\t1" B_MOVED));
+	assert_true(parse(&alone, ALL "unconfirmed\t0" B));
+	assert_true(parse(&clone, ALL "ok\t1" B_MOVED));
 	results_merge_receipts(&s, &alone);
 	results_merge_receipts(&s, &clone);
-	assert_true(s.rows[0].outcome == OUTCOME_UNCONFIRMED);
+	assert_int_equal(s.rows[0].outcome, OUTCOME_UNCONFIRMED);
 	results_free_table(&s);
 	results_free_table(&alone);
 	results_free_table(&clone);
@@ -177,10 +179,10 @@ TEST(a_daemon_that_has_answered_is_never_doubtful)
 	struct request q = { .applied = true, .selection = { "", "" } };
 	struct result_table earlier = { 0 }, now = { 0 };
 
-	assert_true(parse(&earlier, ALL "running\t0" B) &&
-		    parse(&now, ALL "unreachable\t0d" B) &&
-		    results_keep_missing_rows(&now, &q, earlier.rows, 1) &&
-		    !now.rows[0].doubtful);
+	assert_true(parse(&earlier, ALL "running\t0" B));
+	assert_true(parse(&now, ALL "unreachable\t0d" B));
+	assert_true(results_keep_missing_rows(&now, &q, earlier.rows, 1));
+	assert_false(now.rows[0].doubtful);
 	results_free_table(&earlier);
 	results_free_table(&now);
 }
@@ -204,8 +206,8 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 	EACH_ROW (i, rows) {
 		struct result_table before = { 0 }, pings = { 0 };
 
-		assert_true(parse(&before, rows[i][0]) &&
-			    parse(&pings, rows[i][1]));
+		assert_true(parse(&before, rows[i][0]));
+		assert_true(parse(&pings, rows[i][1]));
 		assert_string_equal(outcome_to_word(results_restart_outcome(
 					    &pings, before.rows)),
 				    rows[i][2]);
@@ -226,10 +228,9 @@ TEST(only_new_bytes_are_progress)
 	EACH_ROW (i, rounds) {
 		struct result_table s = { 0 };
 
-		assert_true(parse(&s, rounds[i]) &&
-			    results_keep_missing_rows(&s,
-						      &(struct request){ 0 },
-						      last.rows, last.count));
+		assert_true(parse(&s, rounds[i]));
+		assert_true(results_keep_missing_rows(
+			&s, &(struct request){ 0 }, last.rows, last.count));
 		assert_int_equal(s.progressed, i == 4);
 		results_free_table(&last);
 		last = s;

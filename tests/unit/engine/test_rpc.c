@@ -265,7 +265,7 @@ static enum err decode_chunks(const char *text, size_t step, struct buf *b)
 	while (*text != '\0' && e == ERR_NOT_FOUND) {
 		size_t n = strnlen(text, step);
 
-		assert_true(b->len - c.end < HTTP_CHUNK_LINE_MAX);
+		assert_compare(b->len - c.end, <, HTTP_CHUNK_LINE_MAX);
 		buf_add(b, text, n);
 		text += n;
 		e = http_chunks_decode(&c, b);
@@ -329,7 +329,8 @@ TEST(the_data_of_a_query_cannot_pose_as_a_header)
 	assert_int_equal(http_message_parse(b.data, b.len, &m), ERR_OK);
 	assert_true(is_same_word("192.0.2.7:1", m.from.at, m.from.n));
 	assert_int_equal(m.key.n, 0);
-	assert_true(m.time.within_ms == 1500 && m.time.no_cancel);
+	assert_int_equal(m.time.within_ms, 1500);
+	assert_true(m.time.no_cancel);
 	assert_int_equal(m.body_bytes, strlen(data));
 	assert_string_equal(buf_said(&b) + m.head_bytes, data);
 	buf_free(&b);

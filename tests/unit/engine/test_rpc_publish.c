@@ -128,7 +128,7 @@ TEST(a_silent_neighbor_gets_half_of_a_short_call)
 
 	node = (struct outlook){ self, .kept = true, .asked = 1 };
 	rpc_await_neighbor(&c, &(struct range){ self, 1, 1 });
-	assert_true(waited_until_ms <= clock_ms() + 500);
+	assert_compare(waited_until_ms, <=, clock_ms() + 500);
 }
 
 TEST(a_distant_neighbor_gets_eight_round_trips_more)

@@ -12,7 +12,7 @@ static int64_t delay_ms(struct scrub *s, int64_t sync_ms, int *syncs)
 
 	for (*syncs = 0; (again_ms = scrub_postpone(s, sync_ms, now_ms)) != 0;
 	     ++*syncs) {
-		assert_true(again_ms >= now_ms);
+		assert_compare(again_ms, >=, now_ms);
 		now_ms = again_ms + sync_ms;
 	}
 	return now_ms - START_MS;

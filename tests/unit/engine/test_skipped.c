@@ -120,7 +120,7 @@ static const char *sent(struct fixture *f)
 
 	assert_true(framed_read_available(&f->client));
 	while (framed_next(&f->client, &frame, &why) == ERR_OK) {
-		assert_true(n + 1 < sizeof letters);
+		assert_compare(n + 1, <, sizeof letters);
 		letters[n++] = letter_of(frame.m.type);
 		free(frame.m.memory);
 	}

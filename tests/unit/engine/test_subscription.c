@@ -315,7 +315,8 @@ SUB_TEST(proven_age_expires_a_message_whatever_the_wall_clock_says)
 	put_aged(2, 2, 100, now_ms - 99);
 	put_aged(3, 3, 0, now_ms - 130);
 	check("", "-a1 a2 a3");
-	assert_true(expired == 1 && late_ms == 30);
+	assert_int_equal(expired, 1);
+	assert_int_equal(late_ms, 30);
 	put_aged(4, 4, 100, now_ms - 99);
 	now_ms += 1;
 	check("", "-a4");
@@ -338,7 +339,8 @@ SUB_TEST(each_message_is_checked_for_expiry_when_it_is_read)
 	while (!sub_is_empty(sub))
 		take(32, SIZE_MAX);
 	assert_transcript("-a3 a4-5");
-	assert_true(expired == 2 && late_ms == 30);
+	assert_int_equal(expired, 2);
+	assert_int_equal(late_ms, 30);
 	assert_int_equal(sub_level(sub), SUB_LOW);
 }
 
@@ -369,6 +371,7 @@ SUB_TEST(message_that_waits_after_it_was_read_expires_once)
 	now_ms += 1;
 	sub_expire(sub, &e);
 	sub_expire(sub, &e);
-	assert_true(e.kind == SUB_SKIPPED && e.batch == NULL);
+	assert_int_equal(e.kind, SUB_SKIPPED);
+	assert_null(e.batch);
 	assert_int_equal(expired, 1);
 }

@@ -270,7 +270,8 @@ TEST(a_write_to_many_members_gets_a_head_start)
 		assert_int_equal(step.action, WAIT_SLEEP);
 		assert_int_equal(step.until_ms - T0, rows[i][1]);
 		step = wait_next_step(&w, step.until_ms, &q, &s);
-		assert_true(step.action == WAIT_ASK && !step.relists);
+		assert_int_equal(step.action, WAIT_ASK);
+		assert_false(step.relists);
 	}
 	buf_free(&stamps);
 }
@@ -400,7 +401,8 @@ static int64_t run(enum kind kind, const char *members, int wait_ms, int rtt_ms)
 		if (step.action != WAIT_SLEEP)
 			now_ms += s.list_ms + 4 * rtt_ms;
 		now_ms = MAX(now_ms, step.until_ms);
-		assert_true(now_ms > asked_ms && w.rounds < 100);
+		assert_compare(now_ms, >, asked_ms);
+		assert_compare(w.rounds, <, 100);
 		if (step.action != WAIT_SLEEP)
 			wait_record_round(&w, step, asked_ms, now_ms, &s);
 	}
@@ -467,7 +469,7 @@ static enum outcome run_move(int gone_ms, int back_ms, int list_ms,
 		s = next;
 		now_ms = MAX(now_ms + s.list_ms + 1, step.until_ms);
 		wait_record_round(&w, step, asked_ms, now_ms, &s);
-		assert_true(w.rounds < 100);
+		assert_compare(w.rounds, <, 100);
 	}
 	result = s.rows[0].outcome;
 	*took_ms = now_ms - T0;

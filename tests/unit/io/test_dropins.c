@@ -33,7 +33,7 @@ TEST(an_edit_of_any_file_changes_the_stamp)
 	EACH_ROW (i, fds) {
 		(void)snprintf(path, sizeof path, "%s.d/%zu.ini", file, i);
 		fds[i] = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-		assert_true(fds[i] >= 0);
+		assert_compare(fds[i], >=, 0);
 	}
 	EACH_ROW (i, fds) {
 		int64_t stamp = dropins_fingerprint(file);

@@ -70,7 +70,7 @@ TEST(a_port_that_is_taken_at_one_address_is_no_port_for_all)
 
 	/* Another program may use the same number with IPv4. */
 	for (int tries = 0;; tries++) {
-		assert_true(tries < 100);
+		assert_compare(tries, <, 100);
 		other = listen_local(ADDR_V6, &taken);
 		at[0].port = at[1].port = taken.port;
 		if (listener_open(&l, at, 1, &bound) == ERR_OK)

@@ -134,7 +134,7 @@ TEST(the_only_seed_gets_all_the_time_to_turn_out_moved)
 	lookup_limit(LOOKUP_GUESS_MS);
 	assert_int_equal(find("only", 0), 1);
 	assert_false(lookup_has_moved("only", &old, NULL, INT64_MAX, &no));
-	assert_true(clock_ms() - began_ms >= LOOKUP_GUESS_MS);
+	assert_compare(clock_ms() - began_ms, >=, LOOKUP_GUESS_MS);
 	lookup_limit(INT32_MAX);
 	answer = "1";
 	silent = 0;
@@ -291,7 +291,7 @@ TEST(a_child_saves_the_answer_that_a_command_has_not_awaited)
 	needs_no_output = true;
 	lookup_hand_over("j");
 	needs_no_output = false;
-	assert_true(wait(&status) > 0);
+	assert_compare(wait(&status), >, 0);
 	assert_file("j", HEAD "127.0.0.2\n");
 	assert_int_equal(find_as("j", "2"), 2);
 }
@@ -309,7 +309,7 @@ TEST(only_a_wait_without_an_answer_is_deducted)
 	assert_int_equal(lookup_delay_ms(), 0);
 	silent = getpid();
 	lookup_seeds(&c, INT64_MAX);
-	assert_true(lookup_delay_ms() >= LOOKUP_QUICK_MS);
+	assert_compare(lookup_delay_ms(), >=, LOOKUP_QUICK_MS);
 	assert_int_equal(find_as("k", "1"), 1);
 }
 

@@ -51,7 +51,10 @@ MARKER_TEST(nothing_is_reserved_without_a_marker)
 {
 	struct reserved r = check("config", NULL, NULL);
 
-	assert_false(r.marked || r.port || r.name || r.state_dir);
+	assert_false(r.marked);
+	assert_false(r.port);
+	assert_false(r.name);
+	assert_false(r.state_dir);
 	assert_string_equal(r.unshared, "");
 }
 
@@ -61,8 +64,12 @@ MARKER_TEST(equal_values_are_reserved_from_any_file)
 
 	assert_true(mark(NULL));
 	r = check("copy", NULL, NULL);
-	assert_true(r.marked && r.port && r.name && r.state_dir);
-	assert_false(r.http || r.tags);
+	assert_true(r.marked);
+	assert_true(r.port);
+	assert_true(r.name);
+	assert_true(r.state_dir);
+	assert_false(r.http);
+	assert_false(r.tags);
 	assert_string_equal(r.unshared, "");
 }
 

@@ -13,7 +13,7 @@ int __wrap_getgroups(int size, gid_t groups[]);
 
 int __wrap_getgroups(int size, gid_t groups[])
 {
-	assert_true(size >= 2);
+	assert_compare(size, >=, 2);
 	groups[0] = FS_GROUP;
 	groups[1] = FS_GROUP + 1;
 	return 2;

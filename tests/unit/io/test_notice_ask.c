@@ -54,7 +54,8 @@ TEST(a_bad_head_is_refused_and_left_empty)
 
 	EACH_ROW (i, bad) {
 		assert_false(notice_head_parse(bad[i], &h));
-		assert_true(h.passes == NULL && h.serial == 0);
+		assert_null(h.passes);
+		assert_int_equal(h.serial, 0);
 	}
 }
 
@@ -178,7 +179,7 @@ FIXTURE_TEST(a_file_is_tried_again_after_a_lack_of_memory)
 		notice_file_init(&file, f->path, f->log);
 		scarce_after(n, true);
 		assert_false(notice_file_find_pass(&file, &pass.id, &pass));
-		assert_true(scarce_end() > 0);
+		assert_compare(scarce_end(), >, 0);
 		assert_true(notice_file_find_pass(&file, &pass.id, &pass));
 		notice_file_free(&file);
 	}

@@ -67,11 +67,11 @@ FIXTURE_TEST(a_full_socket_is_told_later_that_the_daemon_is_ready)
 	fill(f);
 	notify_ready();
 	heartbeat_go_on(&beat);
-	assert_true(beat.due_ms <= clock_ms() + 1000); /* to try again */
+	assert_compare(beat.due_ms, <=, clock_ms() + 1000); /* to try again */
 	assert_string_equal(heard(f), "");
 	heartbeat_go_on(&beat);
 	assert_string_equal(heard(f), "READY=1");
-	assert_true(beat.due_ms == INT64_MAX);
+	assert_int_equal(beat.due_ms, INT64_MAX);
 	heartbeat_go_on(&beat);
 	assert_string_equal(heard(f), "");
 }
@@ -85,8 +85,8 @@ FIXTURE_TEST(a_beat_that_finds_the_socket_full_comes_soon_again)
 	fill(f);
 	heartbeat_go_on(&beat);
 	assert_string_equal(heard(f), "");
-	assert_true(beat.due_ms <= clock_ms() + 1000); /* not 30 s later */
+	assert_compare(beat.due_ms, <=, clock_ms() + 1000); /* not 30 s later */
 	EVENTUALLY(
 		(heartbeat_go_on(&beat), strcmp(heard(f), "WATCHDOG=1") == 0));
-	assert_true(beat.due_ms > clock_ms() + 1000);
+	assert_compare(beat.due_ms, >, clock_ms() + 1000);
 }

@@ -47,8 +47,9 @@ static void put(size_t copy, int n)
 	int fd = open(paths[copy], O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC,
 		      0644);
 
-	assert_true(fd >= 0);
-	assert_true(dprintf(fd, "seedpeer-addresses 1\n127.0.0.%d\n", n) > 0);
+	assert_compare(fd, >=, 0);
+	assert_compare(dprintf(fd, "seedpeer-addresses 1\n127.0.0.%d\n", n), >,
+		       0);
 	assert_int_equal(futimens(fd, (struct timespec[]){ time, time }), 0);
 	close(fd);
 }

@@ -243,7 +243,7 @@ TEST(a_silent_family_gets_its_lead)
 	began_ms = clock_ms();
 	found = family_test("lead.example", &silent.addr, -1, NULL, SOON);
 	assert_true(addr_equal(&found, &v6));
-	assert_true(clock_ms() - began_ms >= FAMILY_LEAD_MS);
+	assert_compare(clock_ms() - began_ms, >=, FAMILY_LEAD_MS);
 	sock_close(listener);
 	full_listener_close(&silent);
 }
@@ -287,7 +287,7 @@ TEST(a_seed_has_left_an_address_once_its_name_leads_to_a_seed_elsewhere)
 				 steps[i].has_left);
 	}
 	mark = translated_mark(&seed); /* loopback now leads to it */
-	assert_true(mark >= 0);
+	assert_compare(mark, >=, 0);
 	assert_false(seed_names_has_moved_from(&seed, &old));
 	sock_close(mark);
 }

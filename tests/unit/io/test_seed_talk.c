@@ -145,7 +145,7 @@ FIXTURE_TEST(the_next_handshake_has_time_for_the_proxys_own_connect)
 	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
 	end_ms = clock_ms() + f->timeout_ms;
 	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
-	assert_true(hail_end_ms >= end_ms + 1300);
+	assert_compare(hail_end_ms, >=, end_ms + 1300);
 }
 
 /* Returns what a direct call to the listener adds to its deadlines. */

@@ -110,7 +110,7 @@ static long ask(void)
 static void pass(int64_t seconds)
 {
 	for (int i = 0; repeat_ms <= now_ms + 50 * SECOND_MS; i++) {
-		assert_true(i < 30000);
+		assert_compare(i, <, 30000);
 		(void)poll(NULL, 0, POLL_MS);
 	}
 	repeat_ms = 0;
@@ -176,7 +176,7 @@ TEST_WITH(a_distant_daemon_counts_earlier_before_a_scrape, begin, end)
 	assert_int_equal(ask(), 2);
 	pass(54);
 	for (int i = 0; censuses < 3; i++) {
-		assert_true(i < 30000);
+		assert_compare(i, <, 30000);
 		(void)poll(NULL, 0, POLL_MS);
 	}
 	distance_note(0);

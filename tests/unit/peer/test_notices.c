@@ -31,8 +31,8 @@ TEST(each_cause_comes_with_its_setting)
 			 rows[i].advertise);
 		notices_post_join(&q, &n, &c, "a.ini");
 		notices_take(&q, &out);
-		assert_non_null(strstr(buf_text(&out), rows[i].cause));
-		assert_non_null(strstr(buf_text(&out), rows[i].remedy));
+		assert_contains(buf_text(&out), rows[i].cause);
+		assert_contains(buf_text(&out), rows[i].remedy);
 		buf_free(&out);
 	}
 	notices_close(&q);

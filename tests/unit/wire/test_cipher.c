@@ -110,7 +110,7 @@ TEST(an_aes_key_is_replaced_within_its_limit)
 	uint8_t m[TAG_BYTES];
 
 	need_aes();
-	assert_true(NOISE_REKEY_RECORDS <= 1 << 24);
+	assert_compare(NOISE_REKEY_RECORDS, <=, 1 << 24);
 	for (int i = 0; i < 2; i++) {
 		noise_seal(&out, NULL, 0, m, 0);
 		assert_true(noise_open(&in, NULL, 0, m, sizeof m));

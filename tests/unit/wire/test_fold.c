@@ -145,7 +145,7 @@ TEST(frames_survive_a_cut_at_any_byte)
 		size_t size = carry(frames.data, cut, &in_records);
 
 		size += carry(frames.data + cut, frames.len - cut, &in_records);
-		assert_true(size < frames.len / 2);
+		assert_compare(size, <, frames.len / 2);
 	}
 	buf_free(&values);
 	buf_free(&frames);

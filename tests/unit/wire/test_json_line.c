@@ -16,10 +16,11 @@ static const char *ttl_of(const char *members)
 
 	strcpy(ttl, "stale");
 	if (json_line_read(line, (size_t)n, &m, ttl, &why) != ERR_OK) {
-		assert_non_null(strstr(why, "TTL"));
+		assert_contains(why, "TTL");
 		return NULL;
 	}
-	assert_true(m.data_bytes == 3 && m.topic.n == 1);
+	assert_int_equal(m.data_bytes, 3);
+	assert_int_equal(m.topic.n, 1);
 	assert_memory_equal(m.data, "a\nb", 3);
 	return ttl;
 }
@@ -98,7 +99,7 @@ TEST(only_real_reports_of_a_loss_are_skipped)
 			 ERR_OK);
 	EACH_ROW (i, others) {
 		assert_int_equal(read_line(others[i]), ERR_SYNTAX);
-		assert_non_null(strstr(fault, "data"));
+		assert_contains(fault, "data");
 	}
 }
 
@@ -117,5 +118,5 @@ TEST(other_members_may_be_nested_deeply)
 TEST(an_indented_object_is_refused_with_the_cure)
 {
 	assert_int_equal(read_line("{"), ERR_SYNTAX);
-	assert_non_null(strstr(fault, "jq -c"));
+	assert_contains(fault, "jq -c");
 }

@@ -160,7 +160,7 @@ TEST(no_request_for_values_can_name_a_machine)
 TEST(names_are_compared_without_their_tags)
 {
 	assert_int_equal(about_compare_names("web z=1", "web a=1"), 0);
-	assert_true(about_compare_names("web z=1", "web-1") < 0);
-	assert_true(about_compare_names("x", "web-1 a=1") > 0);
-	assert_true(about_compare_names(" z=1", "a") < 0);
+	assert_compare(about_compare_names("web z=1", "web-1"), <, 0);
+	assert_compare(about_compare_names("x", "web-1 a=1"), >, 0);
+	assert_compare(about_compare_names(" z=1", "a"), <, 0);
 }

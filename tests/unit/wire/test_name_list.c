@@ -54,8 +54,8 @@ TEST(blanks_comments_and_line_ends_do_not_matter)
 				 NAME_PROVEN);
 		assert_int_equal(l.count, 1);
 		assert_true(name_list_has_key(&l, A));
-		assert_false(name_list_has_key(&l, B) ||
-			     name_list_has_key(&l, ""));
+		assert_false(name_list_has_key(&l, B));
+		assert_false(name_list_has_key(&l, ""));
 		name_list_free(&l);
 	}
 }
@@ -88,7 +88,7 @@ TEST(a_fault_closes_all_names)
 		struct name_list l = name_list_parse(rows[i].text, rows[i].n);
 
 		assert_non_null(l.fault);
-		assert_non_null(strstr(l.fault, rows[i].fault));
+		assert_contains(l.fault, rows[i].fault);
 		assert_int_equal(l.line, rows[i].line);
 		assert_int_equal(name_list_check_reservation(&l, "x", A),
 				 NAME_UNPROVEN);

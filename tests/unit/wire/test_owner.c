@@ -163,13 +163,17 @@ TEST(only_an_owned_record_takes_a_seal_and_only_one)
 	buf_add(&b, b.data + b.len - SEAL_BYTES, SEAL_BYTES);
 	rest = bytes_of(&b);
 	assert_true(records_are_valid(rest));
-	assert_true(record_next(&rest, &r) && !r.sealed &&
-		    !record_is_unstorable(&r));
-	assert_true(record_next(&rest, &r) && record_is_unstorable(&r));
-	assert_true(record_next(&rest, &r) && r.sealed &&
-		    !record_is_unstorable(&r));
+	assert_true(record_next(&rest, &r));
+	assert_false(r.sealed);
+	assert_false(record_is_unstorable(&r));
+	assert_true(record_next(&rest, &r));
+	assert_true(record_is_unstorable(&r));
+	assert_true(record_next(&rest, &r));
+	assert_true(r.sealed);
+	assert_false(record_is_unstorable(&r));
 	assert_int_equal(record_size(&r), r.encoded.n + 113);
-	assert_true(record_next(&rest, &r) && record_is_unstorable(&r));
+	assert_true(record_next(&rest, &r));
+	assert_true(record_is_unstorable(&r));
 	assert_int_equal(rest.n, 0);
 	buf_free(&b);
 }

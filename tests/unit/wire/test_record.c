@@ -134,11 +134,16 @@ TEST(is_read_from_a_json_line)
 	assert_true(records_are_valid(rest));
 	assert_true(record_next(&rest, &r));
 	assert_text(r.key, "a");
-	assert_true(r.version == 0 && r.writer.n == 0 && r.data.n == 2);
+	assert_int_equal(r.version, 0);
+	assert_int_equal(r.writer.n, 0);
+	assert_int_equal(r.data.n, 2);
 	assert_memory_equal(r.data.at, "x\n", 2);
-	assert_true(record_next(&rest, &r) && r.data.n == 2);
+	assert_true(record_next(&rest, &r));
+	assert_int_equal(r.data.n, 2);
 	assert_memory_equal(r.data.at, "\0\xff", 2);
-	assert_true(record_next(&rest, &r) && r.deleted && rest.n == 0);
+	assert_true(record_next(&rest, &r));
+	assert_true(r.deleted);
+	assert_int_equal(rest.n, 0);
 	buf_free(&b);
 }
 

@@ -194,7 +194,7 @@ LEDGER_TEST(failed_allocation_is_an_error_or_a_gap)
 		assert_transcript(good ? "?a2*" : "");
 		ledger_free(&ledger);
 	}
-	assert_true(n > 0);
+	assert_compare(n, >, 0);
 	check("a1", "a1 a2");
 	batch_release(e.batch);
 }
@@ -235,7 +235,8 @@ LEDGER_TEST(later_run_follows_the_gap_of_an_earlier_one)
 	assert_int_equal(ledger_list_missing_ranges(&ledger, 0, &hole, 1), 0);
 	assert_int_equal(ledger_list_missing_ranges(&ledger, 1000, &hole, 1),
 			 1);
-	assert_true(hole.first == 2 && hole.last == 3);
+	assert_int_equal(hole.first, 2);
+	assert_int_equal(hole.last, 3);
 	check("!a2-3", "!a2-3 A1 !A2 A3");
 }
 

@@ -22,7 +22,7 @@ static unsigned requested(unsigned nth)
 		credit--;
 		if (++n % nth == 0)
 			credit = batching_add_credit(credit);
-		assert_true(credit <= BATCH_OPEN_MAX);
+		assert_compare(credit, <=, BATCH_OPEN_MAX);
 	}
 	return n;
 }

@@ -53,7 +53,7 @@ TEST(a_first_answer_of_more_than_a_block_widens_it_too)
 
 	pace_record_request(&p, 0, 2 * BLOCK_BYTES);
 	pace_record_delivery(&p, 400, 2 * BLOCK_BYTES);
-	assert_true(fill(&p, 400) >= 16384);
+	assert_compare(fill(&p, 400), >=, 16384);
 }
 
 TEST(a_late_answer_causes_a_bounded_pause)
@@ -75,7 +75,8 @@ TEST(an_uplink_is_fast_from_64_kib_a_second)
 	uplink_speed_add(&l, 2100, 65535);
 	assert_false(uplink_is_fast(&l, 2100));
 	uplink_speed_add(&l, 2500, 1);
-	assert_true(uplink_is_fast(&l, 2500) && !uplink_is_fast(&l, 5500));
+	assert_true(uplink_is_fast(&l, 2500));
+	assert_false(uplink_is_fast(&l, 5500));
 }
 
 TEST(a_distant_taker_is_measured_later)

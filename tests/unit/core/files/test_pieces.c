@@ -61,7 +61,8 @@ TEST(every_byte_arrives_once_although_connections_end)
 		open[source] =
 			claim(&p, source, (uint32_t)BLOCK_BYTES << step % 5);
 	}
-	assert_true(p.verified == 6 && p.held == SIZE);
+	assert_int_equal(p.verified, 6);
+	assert_int_equal(p.held, SIZE);
 	pieces_free(&p);
 }
 
@@ -103,10 +104,12 @@ TEST(a_rare_piece_goes_first_and_again_if_it_is_wrong)
 	for (int i = 0; i < 10; i++) {
 		struct extent e = claim(&p, 0, PIECE_BYTES);
 
-		assert_true(e.offset == PIECE_BYTES && pieces_receive(&p, e));
+		assert_int_equal(e.offset, PIECE_BYTES);
+		assert_true(pieces_receive(&p, e));
 		pieces_verify(&p, 1, false);
 	}
-	assert_true(p.held == 0 && !bitmap_has(p.have, 1));
+	assert_int_equal(p.held, 0);
+	assert_false(bitmap_has(p.have, 1));
 	assert_int_equal(claim(&p, 2, PIECE_BYTES).length, 0);
 	pieces_free(&p);
 }

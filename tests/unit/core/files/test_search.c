@@ -61,9 +61,10 @@ TEST(a_slow_line_has_one_source_and_changes_it_ever_later)
 	assert_int_equal(next(&s, (struct search_facts){ .connections = 3,
 							 .fast = true }),
 			 SEARCH_DIAL);
-	for (int64_t ms = 5000; ms <= 20000; ms *= 2)
-		assert_true(!search_wants_new_source(&s, ms - 1) &&
-			    search_wants_new_source(&s, ms));
+	for (int64_t ms = 5000; ms <= 20000; ms *= 2) {
+		assert_false(search_wants_new_source(&s, ms - 1));
+		assert_true(search_wants_new_source(&s, ms));
+	}
 }
 
 TEST(a_distant_source_has_time_to_gain_speed)
@@ -142,11 +143,13 @@ TEST(the_order_of_files)
 		{ .failures = 6, .round_ms = 2 },
 	};
 
-	for (size_t i = 1; i < sizeof v / sizeof *v; i++)
-		assert_true(search_precedes(&v[i - 1], &v[i]) &&
-			    !search_precedes(&v[i], &v[i - 1]));
-	assert_true(search_rank(true, FILE_BYTES_MAX) < search_rank(false, 0));
-	assert_true(search_rank(false, 1) < search_rank(false, 2));
+	for (size_t i = 1; i < sizeof v / sizeof *v; i++) {
+		assert_true(search_precedes(&v[i - 1], &v[i]));
+		assert_false(search_precedes(&v[i], &v[i - 1]));
+	}
+	assert_compare(search_rank(true, FILE_BYTES_MAX), <,
+		       search_rank(false, 0));
+	assert_compare(search_rank(false, 1), <, search_rank(false, 2));
 }
 
 static struct addr relayed(void)
@@ -198,11 +201,13 @@ TEST(a_dearer_source_waits_for_the_answer_of_a_cheaper_one)
 	struct search_facts f = { .fast = true };
 	struct search s = { .queued = 2, .queue[1].lan = true };
 
-	assert_true(next(&s, f) == SEARCH_DIAL && s.dialed == COST_LAN);
+	assert_int_equal(next(&s, f), SEARCH_DIAL);
+	assert_int_equal(s.dialed, COST_LAN);
 	f.connections = f.unanswered = 1;
 	assert_int_equal(next(&s, f), SEARCH_WAIT);
 	f.unanswered = 0;
-	assert_true(next(&s, f) == SEARCH_DIAL && s.dialed == COST_DIRECT);
+	assert_int_equal(next(&s, f), SEARCH_DIAL);
+	assert_int_equal(s.dialed, COST_DIRECT);
 }
 
 TEST(a_silent_source_holds_up_no_other_but_keeps_its_place)
@@ -228,10 +233,12 @@ TEST(the_rounds_beside_a_silent_source_count_as_one)
 	struct search s = { .failures = 9, .due_ms = 40000 };
 
 	search_timed_out(&s, 2, 15000);
-	assert_true(s.failures == 3 && s.due_ms == 15400);
+	assert_int_equal(s.failures, 3);
+	assert_int_equal(s.due_ms, 15400);
 	search_reset_backoff(&s);
 	search_timed_out(&s, 2, 15000);
-	assert_true(s.failures == 0 && s.due_ms == 0);
+	assert_int_equal(s.failures, 0);
+	assert_int_equal(s.due_ms, 0);
 }
 
 /* Returns how often a server asks a relayed writer in a minute, while another
@@ -271,7 +278,8 @@ TEST(only_new_bytes_at_a_source_are_progress)
 	assert_false(search_record_reply(&s, COST_DIRECT, &m, 5, 1));
 	assert_true(search_record_reply(&s, COST_DIRECT, &m, 4, 2));
 	assert_false(search_record_reply(&s, COST_DIRECT, &m, 4, 3));
-	assert_true(s.direct_seen_ms == 1 && s.supply_ms == 2);
+	assert_int_equal(s.direct_seen_ms, 1);
+	assert_int_equal(s.supply_ms, 2);
 }
 
 TEST(a_day_without_a_holder_takes_few_rounds)

@@ -21,7 +21,7 @@ static void randomize(uint8_t *bytes, size_t n, uint32_t x)
 
 static bool read_base(void *ctx, uint8_t *out, uint32_t n, uint64_t offset)
 {
-	assert_true(offset < 2 * FILE_BYTES_MAX);
+	assert_compare(offset, <, 2 * FILE_BYTES_MAX);
 	bytes_read += n;
 	if (offset < origin || offset - origin + n > sizeof base)
 		return false;
@@ -184,13 +184,15 @@ TEST(a_piece_gets_one_sketch_and_then_requests_for_the_rest)
 	p.offers[0] = p.offers[1] = (const uint8_t *)"\xff";
 	assert_true(pieces_claim(&p, 0, BLOCK_BYTES, &rng, &s));
 	assert_true(pieces_claim_sketch(&p, 0, &s));
-	assert_true(s.offset == 0 && s.length == 9000);
+	assert_int_equal(s.offset, 0);
+	assert_int_equal(s.length, 9000);
 	assert_false(pieces_claim(&p, 1, BLOCK_BYTES, &rng, &other));
 	assert_false(pieces_receive_sketch(&p, s, some));
 	assert_int_equal(p.held, 9000 - 4096);
 	assert_true(pieces_claim(&p, 1, PIECE_BYTES, &rng, &s));
 	assert_false(pieces_claim_sketch(&p, 1, &s));
-	assert_true(s.offset == 2048 && s.length == 4096);
+	assert_int_equal(s.offset, 2048);
+	assert_int_equal(s.length, 4096);
 	assert_true(pieces_receive_sketch(&p, s, (bool[PIECE_BLOCKS]){ 1, 1 }));
 	pieces_free(&p);
 }
@@ -225,7 +227,8 @@ TEST(the_answer_to_a_sketch_is_packed_and_never_shorter)
 					.sketch = true };
 	struct msg_part m = { .length = 4096, .packed = 8 };
 
-	assert_true(part_matches_request(&m, &asked) && m.sketch);
+	assert_true(part_matches_request(&m, &asked));
+	assert_true(m.sketch);
 	m.length = 2048;
 	assert_false(part_matches_request(&m, &asked));
 	assert_false(part_matches_request(&(struct msg_part){ .length = 4096 },
@@ -247,7 +250,8 @@ TEST(only_a_fast_connection_gives_up_sketches_that_fill_nothing)
 	assert_true(yield_wants_sketch(&y));
 	m.length = BLOCK_BYTES;
 	yield_record_reply(&y, &m, 0);
-	assert_true(yield_wants_sketch(&y) && y.factor == 3);
+	assert_true(yield_wants_sketch(&y));
+	assert_int_equal(y.factor, 3);
 	assert_int_equal(yield_sketch_budget(&y, 8192), BLOCK_BYTES);
 }
 

@@ -29,7 +29,7 @@ static void note_effects(struct side *s, uint64_t first)
 
 	for (size_t i = 0; (e = effect_at(s->f, EF_DELIVER, i)) != NULL; i++)
 		for (uint64_t q = e->deliver.first; q <= e->deliver.last; q++) {
-			assert_true(s->given_n < TOGETHER);
+			assert_compare(s->given_n, <, TOGETHER);
 			s->given[s->given_n++] = q;
 		}
 	for (size_t i = 0; (e = effect_at(s->f, EF_SEND, i)) != NULL; i++)
@@ -151,7 +151,7 @@ static size_t list_sent(const struct fixture *f, uint64_t *list, size_t cap)
 
 	for (size_t i = 0; (e = effect_at(f, EF_SEND, i)) != NULL; i++)
 		for (uint64_t q = e->send.v.first; q <= e->send.v.last; q++) {
-			assert_true(n < cap);
+			assert_compare(n, <, cap);
 			assert_int_equal(e->send.flags, FRAME_RECOVERY);
 			list[n++] = q << 8 | e->send.hops;
 		}

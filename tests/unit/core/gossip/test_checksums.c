@@ -74,11 +74,12 @@ static struct told finish(void)
 	struct told t = { 0 };
 
 	for (struct msg_have last = { .more = true }; last.more;) {
-		assert_true(said_count(a, NEW, MSG_HAVE) > 0);
+		assert_compare(said_count(a, NEW, MSG_HAVE), >, 0);
 		for (size_t i = 0; i < said_count(a, NEW, MSG_HAVE); i++) {
 			last = said_to(a, NEW, MSG_HAVE, i)->have;
 			hear(b, NEW, said_to(a, NEW, MSG_HAVE, i));
-			assert_true(b->node->g.links[NEW].telling == last.more);
+			assert_int_equal(b->node->g.links[NEW].telling,
+					 last.more);
 			t.ranges += last.ranges.n;
 			t.ages += last.ages.n;
 			t.bytes += last.sums.n;
@@ -207,7 +208,8 @@ TEST(live_runs_and_those_of_the_neighbor_do_not_wait)
 	begin(0, 0);
 	give(a, number_id(NEW), 1);
 	give(b, number_id(NEW), 1);
-	assert_true(hear_new(a, 0, &live, 2) && hear_new(b, 0, &live, 2));
+	assert_true(hear_new(a, 0, &live, 2));
+	assert_true(hear_new(b, 0, &live, 2));
 	add_link(b, true);
 	add_link(a, true);
 	assert_int_equal(said_to(a, NEW, MSG_HAVE, 0)->have.ages.n, 2);
@@ -283,7 +285,7 @@ TEST(sums_beside_a_list_are_refused)
 	assert_int_not_equal(
 		codec_decode((const void *)text, strlen(text), &m, &why),
 		ERR_OK);
-	assert_non_null(strstr(why, "sums"));
+	assert_contains(why, "sums");
 }
 
 TEST(old_neighbors_and_small_stores_compare_nothing)

@@ -35,9 +35,11 @@ TEST(the_set_grows_as_it_fills_and_holds_exactly_the_latest_hashes)
 
 		assert_false(has(&d, n));
 		add(&d, n);
-		assert_true(has(&d, n) && has(&d, oldest));
+		assert_true(has(&d, n));
+		assert_true(has(&d, oldest));
 		assert_false(has(&d, oldest - 1));
-		assert_true(d.capacity <= 2 * n + 8 && d.capacity <= DEDUP_MAX);
+		assert_compare(d.capacity, <=, 2 * n + 8);
+		assert_compare(d.capacity, <=, DEDUP_MAX);
 	}
 	dedup_clear(&d);
 }
@@ -51,7 +53,7 @@ TEST(without_memory_the_set_stays_small_and_grows_later)
 	scarce_after(0, true);
 	for (uint64_t n = 2; n <= 20; n++)
 		add(&d, n);
-	assert_true(scarce_end() > 0);
+	assert_compare(scarce_end(), >, 0);
 	for (uint64_t n = 21; n <= 40; n++)
 		add(&d, n);
 	for (uint64_t n = 1; n <= 40; n++)

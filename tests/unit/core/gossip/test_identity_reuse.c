@@ -16,7 +16,8 @@ static void assert_renamed(struct fixture *f, uint64_t first, uint64_t last)
 
 	assert_int_equal(again.first, first);
 	assert_int_equal(again.last, last);
-	assert_true(node_run(f->node)->incarnation > again.run.incarnation);
+	assert_compare(node_run(f->node)->incarnation, >,
+		       again.run.incarnation);
 }
 
 TEST(unused_identity_is_replaced_before_anything_is_published)
@@ -38,7 +39,7 @@ TEST(later_run_at_the_address_is_overtaken_while_nothing_is_published)
 
 	a.run.incarnation += 9 * INCARNATION_STEP;
 	hear(f, 0, &m);
-	assert_true(node_run(f->node)->incarnation > a.run.incarnation);
+	assert_compare(node_run(f->node)->incarnation, >, a.run.incarnation);
 	play(f, "publish");
 	a.run.incarnation += 9 * INCARNATION_STEP;
 	hear(f, 0, &m);

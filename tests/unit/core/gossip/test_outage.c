@@ -275,7 +275,7 @@ TEST(half_a_store_is_also_measured_in_bytes)
 
 	f->node->g.store.bytes_max = 2 * node_outlook(f->node).unacked_bytes;
 	sell(f, 1);
-	assert_true(node_outlook(f->node).unacked <= 1);
+	assert_compare(node_outlook(f->node).unacked, <=, 1);
 	fixture_free(f);
 }
 

@@ -45,7 +45,8 @@ TEST(it_tells_how_a_message_came)
 	f->now += 250;
 	hear_letter_as(f, 0, &l, 0, 1); /* a copy changes nothing */
 	view = look(f, &from, 1);
-	assert_true(view.holds_message && view.says_age);
+	assert_true(view.holds_message);
+	assert_true(view.says_age);
 	assert_int_equal(view.hops, 5);
 	assert_int_equal(view.age_ms, 250);
 	assert_true(addr_equal(&view.from, &who));
@@ -60,7 +61,8 @@ TEST(an_own_message_came_from_nobody)
 	struct letter l = publish(f, "text");
 	struct msg_view view = look(f, node_self(f->node), 1);
 
-	assert_true(view.holds_message && view.says_age);
+	assert_true(view.holds_message);
+	assert_true(view.says_age);
 	assert_int_equal(view.hops, 0);
 	assert_true(addr_is_none(&view.from));
 	letter_free(&l);
@@ -215,6 +217,7 @@ TEST(peer_without_values_says_nothing_of_one)
 	struct msg_view view;
 
 	node_view(f->node, f->now, &m, peers, &view);
-	assert_false(view.says_value || view.has_value);
+	assert_false(view.says_value);
+	assert_false(view.has_value);
 	fixture_free(f);
 }

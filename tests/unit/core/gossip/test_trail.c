@@ -128,7 +128,7 @@ TEST(a_trailing_link_gets_every_message_once_as_it_drains)
 		assert_int_equal(sent_to(f), link_bit(HEALTHY));
 	}
 	while ((count = drain(f, &next)) > 0) {
-		assert_true(count < 300);
+		assert_compare(count, <, 300);
 		assert_int_equal(effect_one(f, EF_WATCH)->link, SLOW);
 	}
 	assert_int_equal(next, newest + 1);
@@ -261,9 +261,11 @@ TEST(messages_with_a_ttl_get_hardly_any_lead)
 	newest += BATCH;
 	progress(f, 3000, 1000);
 	stream_to(f, LEAD_BYTES / 2);
-	assert_true(holds(f, false) && holds(f, true));
+	assert_true(holds(f, false));
+	assert_true(holds(f, true));
 	drain(f, &next);
-	assert_false(holds(f, false) || holds(f, true));
+	assert_false(holds(f, false));
+	assert_false(holds(f, true));
 	fixture_free(f);
 }
 
@@ -288,7 +290,7 @@ TEST(a_request_for_what_is_on_its_way_is_not_answered)
 	drain(f, &next);
 	ask(f, BATCH + 1, next + 10);
 	assert_int_equal(sent_to(f), 0);
-	assert_true(drain(f, &next) > 0);
+	assert_compare(drain(f, &next), >, 0);
 	fixture_free(f);
 }
 
@@ -310,7 +312,7 @@ TEST(what_the_neighbor_has_or_has_pruned_is_not_sent)
 
 	stream_to(f, LEAD_BYTES / 2);
 	announce(f, SLOW, 1, 300);
-	assert_true(drain(f, &next) > 0);
+	assert_compare(drain(f, &next), >, 0);
 	hear_run(f, SLOW, MSG_PRUNE, &from);
 	assert_int_equal(drain(f, &next), 0);
 	fixture_free(f);
@@ -353,12 +355,16 @@ TEST(a_third_of_the_store_waits_for_nobody)
 	uint64_t next = newest + 1;
 
 	stream_to(f, STORE_BYTES / 3);
-	assert_false(holds(f, false) || holds(f, true));
+	assert_false(holds(f, false));
+	assert_false(holds(f, true));
 	stream_to(f, LEAD_BYTES + 200000);
-	assert_true(holds(f, false) && holds(f, true));
-	assert_true(node_hold_ms(f->node, link_bit(HEALTHY), true) <= f->now);
+	assert_true(holds(f, false));
+	assert_true(holds(f, true));
+	assert_compare(node_hold_ms(f->node, link_bit(HEALTHY), true), <=,
+		       f->now);
 	drain(f, &next);
-	assert_false(holds(f, false) || holds(f, true));
+	assert_false(holds(f, false));
+	assert_false(holds(f, true));
 	fixture_free(f);
 }
 

@@ -61,7 +61,7 @@ static unsigned rounds_until_relayed(struct fixture *f, struct site site)
 			if (addr_is_relayed(&node_self(f->node)->addr))
 				return round;
 			for (size_t i = 0; i < effect_count(f, EF_SEED); i++) {
-				assert_true(n < COUNT_OF(asked));
+				assert_compare(n, <, COUNT_OF(asked));
 				asked[n++] = *effect_at(f, EF_SEED, i);
 			}
 			if (next == n)
@@ -192,7 +192,7 @@ static int64_t settle_in(struct fixture *f, const struct region *r)
 			if (effect_count(f, EF_ADDRESS) > 0)
 				changed_ms = f->now - began_ms;
 			for (size_t i = 0; i < effect_count(f, EF_SEED); i++) {
-				assert_true(n < COUNT_OF(asked));
+				assert_compare(n, <, COUNT_OF(asked));
 				asked[n++] = *effect_at(f, EF_SEED, i);
 			}
 			if (next == n)
@@ -281,7 +281,7 @@ TEST(a_withdrawal_is_repeated_after_a_late_answer_and_for_a_silent_seed)
 		step(f, &silent);
 		withdrawal(f, 4, 31000);
 	}
-	assert_true(f->now > began_ms + 60000);
+	assert_compare(f->now, >, began_ms + 60000);
 	step(f, &silent);
 	assert_false(tick_until(f, EF_DEATH, 100000));
 	fixture_free(f);
@@ -375,7 +375,8 @@ TEST(a_clone_takes_another_address_once_and_keeps_no_link_under_the_old)
 	effect_one(f, EF_ADDRESS);
 	effect_one(f, EF_UNLINK);
 	now = effect_one(f, EF_SEED)->seed.self.addr;
-	assert_true(addr_is_relayed(&now) && !addr_equal(&now, &old));
+	assert_true(addr_is_relayed(&now));
+	assert_false(addr_equal(&now, &old));
 	assert_int_equal(now.port, PORT);
 	line_event(f, true); /* from another seed */
 	assert_true(addr_equal(&node_self(f->node)->addr, &now));

@@ -143,7 +143,7 @@ TEST(two_hosts_cannot_fill_a_daemon_whatever_they_claim)
 			link_down(f, slot, DOWN_LOCAL);
 	}
 	assert_int_equal(most, 10);
-	assert_true(most < f->config.overlay.links_max);
+	assert_compare(most, <, f->config.overlay.links_max);
 	fixture_free(f);
 }
 
@@ -260,7 +260,7 @@ TEST(early_renewals_end_with_a_link_that_has_values)
 	struct fixture *f = beside_programs(relayed_addr(SELF), true);
 	struct addr a = host_addr(HOST, DAEMON_PORT);
 
-	assert_true(renew(f, &a, 1) <= 1000);
+	assert_compare(renew(f, &a, 1), <=, 1000);
 	assert_true(accept_dial(f, DAEMON));
 	check_usual_period(f);
 	fixture_free(f);
@@ -273,7 +273,7 @@ TEST(programs_direct_daemons_and_lone_ones_keep_their_period)
 				node_at(relayed_addr(SELF), true) };
 
 	EACH_ROW (i, v) {
-		assert_true(renew(v[i], NULL, 0) > PERIOD_MS / 2);
+		assert_compare(renew(v[i], NULL, 0), >, PERIOD_MS / 2);
 		fixture_free(v[i]);
 	}
 }
@@ -299,7 +299,7 @@ static void check_reason(const struct fixture *f, const char *text,
 
 	assert_true(value_judge_read(&o, VALUE_GET, false, true, &r));
 	assert_int_equal(r.status, VALUE_UNKNOWN);
-	assert_non_null(strstr(r.reason, text));
+	assert_contains(r.reason, text);
 	assert_int_equal(strstr(r.reason, "forget") != NULL, advises_forget);
 }
 

@@ -29,8 +29,8 @@ TEST(a_network_with_cycles_delivers_each_message_once)
 		speak(s, first + i, MESSAGES);
 	UNTIL(s, 5000, all_heard(s, 0));
 	run(s, 5000);
-	assert_true(seq_checks > 0);
-	assert_true(s->traffic.cost.copies > s->traffic.deliveries + 100);
+	assert_compare(seq_checks, >, 0);
+	assert_compare(s->traffic.cost.copies, >, s->traffic.deliveries + 100);
 	assert_int_equal(s->traffic.deliveries, PEERS * MESSAGES * (PEERS - 1));
 	assert_int_equal(s->traffic.duplicates, 0);
 	scenario_end(s);
@@ -47,7 +47,8 @@ TEST(a_publisher_recognizes_its_own_message)
 	echo.messages.v = traffic_slice(s, speak(s, peer, 1), 1);
 	effects_init(&out);
 	node_step(s->peers.v[peer].node, sim_now(s), &echo, &out);
-	assert_true(out.n > 0 && out.v[0].kind == EF_DUPLICATE);
+	assert_compare(out.n, >, 0);
+	assert_int_equal(out.v[0].kind, EF_DUPLICATE);
 	effects_free(&out);
 	scenario_end(s);
 }

@@ -303,8 +303,8 @@ TEST(a_late_peer_fetches_everything_once)
 	late = join(s, 1);
 	UNTIL(s, 5000, all_heard(s, 0));
 	any = batch_all(s->traffic.v[0].batch);
-	assert_true(s->traffic.cost.bytes - bytes <
-		    6 * 5000 * slice_body_bytes(&any) / 5);
+	assert_compare(s->traffic.cost.bytes - bytes, <,
+		       6 * 5000 * slice_body_bytes(&any) / 5);
 	assert_int_equal(node_stats(s->peers.v[late].node).recovered, 5000);
 	scenario_end(s);
 }

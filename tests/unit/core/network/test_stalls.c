@@ -49,7 +49,7 @@ static unsigned p99_ms(const struct sim *s)
 
 	for (unsigned i = 0; i <= HIST_MS; i++)
 		left += s->traffic.hist[i];
-	assert_true(left > 0);
+	assert_compare(left, >, 0);
 	for (left /= 100; s->traffic.hist[ms] <= left; ms--)
 		left -= s->traffic.hist[ms];
 	return ms;
@@ -69,7 +69,7 @@ TEST(a_loss_of_thirty_percent_causes_reports_but_no_removal)
 	struct sim *s = after_losses(30);
 
 	assert_in_range(p99_ms(s), RETRANSMIT_MS, 20000);
-	assert_true(s->seeds.deaths > 0);
+	assert_compare(s->seeds.deaths, >, 0);
 	assert_int_equal(s->seeds.removed, 0);
 	scenario_end(s);
 }

@@ -53,7 +53,7 @@ TEST(steady_relayed_daemons_rotate_every_tenth_period_and_stay_listed)
 
 		assert_in_range(rotating_percent(s), 5, 25);
 		for (uint32_t peer = 0; peer < s->peers.n; peer++)
-			assert_true(seeds_listing(s, peer) >= 2);
+			assert_compare(seeds_listing(s, peer), >=, 2);
 		assert_true(is_whole(s));
 		scenario_end(s);
 	}
@@ -169,7 +169,7 @@ static unsigned steady_uplinks(const struct sim *s)
 /* Asserts that an event at both servers ends the steady state of all shops. */
 static void assert_disturbs(struct sim *s, struct event ev)
 {
-	assert_true(steady_uplinks(s) > 0);
+	assert_compare(steady_uplinks(s), >, 0);
 	for (uint32_t i = 0; i < 2; i++)
 		peers_step(s, i, &ev, &(struct cause){ NOBODY, NOBODY, 0 });
 	run(s, 1000);
@@ -209,7 +209,7 @@ TEST(a_failed_dial_to_a_server_ends_the_steady_state)
 	struct addr absent = peers_addr(99);
 	struct msg_peer_list list = { .peers = { &absent, 1 } };
 
-	assert_true(steady_uplinks(s) > 0);
+	assert_compare(steady_uplinks(s), >, 0);
 	for (uint32_t i = 0; i < 2; i++) {
 		struct registration *g = &s->peers.v[i].node->m.registration;
 

@@ -114,7 +114,7 @@ TEST(a_sender_continues_at_the_mark)
 					       11,           20,
 					       15,           rows[i].run };
 
-		assert_true(post_resume_seq(&f) == rows[i].seq);
+		assert_int_equal(post_resume_seq(&f), rows[i].seq);
 	}
 }
 
@@ -124,7 +124,7 @@ TEST(a_mark_beyond_a_run_without_waiting_posts_changes_nothing)
 		{ 25, 7, 1 }, { 25, 8, 1 }, 11, 20, 20, 8
 	};
 
-	assert_true(post_resume_seq(&f) == 20);
+	assert_int_equal(post_resume_seq(&f), 20);
 }
 
 TEST(queues_share_half_of_the_limit_for_handled_posts)

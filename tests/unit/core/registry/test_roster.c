@@ -420,7 +420,7 @@ STORY(a_lack_of_memory_loses_no_member)
 {
 	scarce_after(0, true);
 	pass(1000);
-	assert_true(scarce_end() > 0);
+	assert_compare(scarce_end(), >, 0);
 	NEXT("", 2);
 }
 

@@ -38,9 +38,10 @@ static void check_merge(struct rng *rng, unsigned times)
 		assert_int_equal(timeline_newest_stamp(&t).seq,
 				 best[times - 1]);
 		assert_in_range(t.n, 1, STAMPS_MAX);
-		for (size_t i = 1; i < t.n; i++)
-			assert_true(t.v[i - 1].seq < t.v[i].seq &&
-				    t.v[i - 1].ms < t.v[i].ms);
+		for (size_t i = 1; i < t.n; i++) {
+			assert_compare(t.v[i - 1].seq, <, t.v[i].seq);
+			assert_compare(t.v[i - 1].ms, <, t.v[i].ms);
+		}
 	}
 	timeline_free(&t);
 }

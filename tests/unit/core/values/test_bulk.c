@@ -222,7 +222,7 @@ BULK_TEST(a_second_fetch_does_not_skip_what_was_never_offered)
 	hear_fetch(0, 1);
 	assert_sent(0, "a");
 	hear_fetch(0, 0);
-	assert_true(f->node->x->links[0].offer.held.own != 0);
+	assert_int_not_equal(f->node->x->links[0].offer.held.own, 0);
 }
 
 BULK_TEST(an_acknowledgement_waits_for_bulk_that_has_replaced_the_write)
@@ -327,7 +327,8 @@ BULK_TEST(a_slow_line_receives_one_copy)
 	hear_record(2, "x", 7);
 	hear_record(0, "b", 1);
 	hear_end(0, false);
-	assert_true(fetched(1).wanted == 0 && !fetched(1).again);
+	assert_int_equal(fetched(1).wanted, 0);
+	assert_false(fetched(1).again);
 	assert_false(table_find(table(), text_of("b"))->late);
 }
 
@@ -353,7 +354,8 @@ BULK_TEST(a_slow_source_gives_way_and_the_next_one_gets_longer)
 	two_offer();
 	hear_offer(2, "ab", 1);
 	assert_true(says_with_pings(f, MSG_FETCH, 1000, 0));
-	assert_true(fetched(0).again && fetched(1).wanted == 1);
+	assert_true(fetched(0).again);
+	assert_int_equal(fetched(1).wanted, 1);
 	assert_false(says_with_pings(f, MSG_FETCH, 3000, 0));
 }
 
@@ -448,7 +450,7 @@ BULK_TEST(later_bulk_does_not_prolong_a_finished_turn)
 	return_with(2 * LARGE);
 	for (int i = 0; !says_with_pings(f, MSG_IDS_END, 500, 0); i++) {
 		f->node->x->links[0].progress_ms = f->now;
-		assert_true(i < 10);
+		assert_compare(i, <, 10);
 	}
 }
 

@@ -109,11 +109,13 @@ ENROLL_TEST(clones_do_not_overwrite_each_other)
 
 	assert_true(writes(&d));
 	assert_true(writes(&clone));
-	assert_false(writes(&d) || writes(&clone));
+	assert_false(writes(&d));
+	assert_false(writes(&clone));
 	expect(STARTED + 100, "10.0.0.2:4000 role=a");
 	receive(9000, DELETED);
 	assert_true(writes(&d));
-	assert_false(writes(&clone) || writes(&d));
+	assert_false(writes(&clone));
+	assert_false(writes(&d));
 }
 
 ENROLL_TEST(writes_again_after_each_deletion)
@@ -186,7 +188,8 @@ ENROLL_TEST(tries_again_after_a_failed_allocation)
 		scarce_after(n, true);
 		written = writes(&d);
 		if (scarce_end() == 0) {
-			assert_true(written && n > 0);
+			assert_true(written);
+			assert_compare(n, >, 0);
 			return;
 		}
 		assert_true(written || writes(&d));

@@ -128,7 +128,7 @@ EXCHANGE_TEST(keeps_values_from_a_peer_without_them)
 	hear_record(slot, "b", 1, 1);
 	assert_int_equal(stats(f).rejected, 2);
 	assert_int_equal(table()->live, 1);
-	assert_false(outlook().company == VALUES_SHARED);
+	assert_int_not_equal(outlook().company, VALUES_SHARED);
 }
 
 EXCHANGE_TEST(sends_only_the_buckets_that_differ)
@@ -164,13 +164,15 @@ EXCHANGE_TEST(sends_the_next_part_when_the_link_has_drained)
 	put("b", LARGE);
 	put("c", LARGE);
 	meet(0, false);
-	assert_true(sent(0)->round == 0 && sent(0)->serial == 0);
+	assert_int_equal(sent(0)->round, 0);
+	assert_int_equal(sent(0)->serial, 0);
 	assert_int_equal(effect_one(f, EF_WATCH)->link, 0);
 	put("d", 1);
 	assert_null(sent(0));
 	link_event(f, 0, EV_DRAINED);
 	assert_text(first_record(sent(0)->records).key, "c");
-	assert_true(sent(0)->round == 1 && sent(0)->serial == table()->serial);
+	assert_int_equal(sent(0)->round, 1);
+	assert_int_equal(sent(0)->serial, table()->serial);
 }
 
 EXCHANGE_TEST(takes_no_acknowledgement_of_what_was_not_written)
@@ -192,13 +194,13 @@ EXCHANGE_TEST(asks_again_after_a_lost_frame)
 	frames[0]++;
 	answer(0, 1);
 	assert_false(is_acknowledged(0, 5));
-	assert_false(outlook().table == TABLE_COMPLETE);
+	assert_int_not_equal(outlook().table, TABLE_COMPLETE);
 	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
 	answer(0, 1); /* of the earlier round */
 	assert_false(is_acknowledged(0, 5));
 	answer(0, 2);
 	assert_true(is_acknowledged(0, 5));
-	assert_true(outlook().table == TABLE_COMPLETE);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
 EXCHANGE_TEST(starts_again_after_an_overflow)
@@ -224,7 +226,7 @@ EXCHANGE_TEST(asks_again_once_a_full_table_has_room)
 	for (char key[] = "a"; *key <= 'e'; ++*key)
 		hear_record(0, key, 1, LARGE);
 	assert_int_equal(table()->live, 4);
-	assert_true(outlook().table == TABLE_REFUSING);
+	assert_int_equal(outlook().table, TABLE_REFUSING);
 	assert_false(is_acknowledged(0, 5));
 	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
 	hear_record(0, "a", 2, DELETED);
@@ -232,7 +234,7 @@ EXCHANGE_TEST(asks_again_once_a_full_table_has_room)
 	assert_int_equal(outlook().table, TABLE_REFUSED);
 	hear_record(0, "e", 1, LARGE);
 	answer(0, 2);
-	assert_true(outlook().table == TABLE_COMPLETE);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 	answer(0, 3); /* the Sums that tell the neighbor of that */
 	assert_true(is_acknowledged(0, 5));
 }
@@ -621,8 +623,8 @@ EXCHANGE_TEST(takes_values_only_from_a_proved_neighbor_if_required)
 	assert_false(is_acknowledged(0, 5));
 	wait_ms(3 * RETRY_MS);
 	assert_int_equal(table()->live, 0);
-	assert_false(outlook().company == VALUES_SHARED ||
-		     outlook().table == TABLE_COMPLETE);
+	assert_int_not_equal(outlook().company, VALUES_SHARED);
+	assert_int_not_equal(outlook().table, TABLE_COMPLETE);
 	link_daemon(1, KEY_A, false);
 	hear_record(1, "a", 1, 1);
 	assert_text(first_record(sent(0)->records).key, "a");
@@ -635,7 +637,7 @@ EXCHANGE_TEST(sends_nothing_to_a_neighbor_that_would_refuse_it)
 	hear_sums(0, (struct msg_sums){ .round = 1 });
 	put("a", 1);
 	assert_null(sent(0));
-	assert_false(outlook().company == VALUES_SHARED);
+	assert_int_not_equal(outlook().company, VALUES_SHARED);
 }
 
 EXCHANGE_TEST(neither_awaits_nor_counts_a_neighbor_that_does_not_sign)
@@ -733,9 +735,9 @@ EXCHANGE_TEST(is_complete_with_the_answer_of_a_complete_neighbor)
 	meet(1, true);
 	answer(0, 1);
 	hear_record(1, "a", 1, 1);
-	assert_false(outlook().table == TABLE_COMPLETE);
+	assert_int_not_equal(outlook().table, TABLE_COMPLETE);
 	answer(1, 1);
-	assert_true(outlook().table == TABLE_COMPLETE);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 	link_daemon(2, NULL, false);
 	assert_true(said_to(f, 2, MSG_SUMS, 0)->sums.complete);
 }
@@ -749,9 +751,9 @@ EXCHANGE_TEST(is_complete_in_a_new_network_when_all_have_answered)
 	wait_ms(3 * RETRY_MS);
 	answer(1, 1);
 	wait_ms(RETRY_MS - 1);
-	assert_false(outlook().table == TABLE_COMPLETE);
+	assert_int_not_equal(outlook().table, TABLE_COMPLETE);
 	wait_ms(1);
-	assert_true(outlook().table == TABLE_COMPLETE);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
 EXCHANGE_TEST(stays_incomplete_while_a_member_may_be_unheard)
@@ -760,9 +762,9 @@ EXCHANGE_TEST(stays_incomplete_while_a_member_may_be_unheard)
 	answer(0, 1);
 	f->node->m.overlay.doubt_ms = f->now + 3 * RETRY_MS;
 	wait_ms(2 * RETRY_MS);
-	assert_false(outlook().table == TABLE_COMPLETE);
+	assert_int_not_equal(outlook().table, TABLE_COMPLETE);
 	wait_ms(2 * RETRY_MS);
-	assert_true(outlook().table == TABLE_COMPLETE);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
 /* Has neighbor 0 send five new keys a second. Returns whether it got Sums. */

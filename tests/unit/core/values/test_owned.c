@@ -170,12 +170,16 @@ OWNED_TEST(only_links_with_the_flag_get_seals)
 	befriend(1, SEALS);
 	befriend(2, OLD);
 	hear_owned(0, OWNED "a", 1, true);
-	assert_true(sent(1).records == 1 && sent(1).seals == 1);
-	assert_true(sent(2).records == 1 && sent(2).seals == 0);
+	assert_int_equal(sent(1).records, 1);
+	assert_int_equal(sent(1).seals, 1);
+	assert_int_equal(sent(2).records, 1);
+	assert_int_equal(sent(2).seals, 0);
 	meet(3, OLD);
-	assert_true(sent(3).records == 1 && sent(3).seals == 0);
+	assert_int_equal(sent(3).records, 1);
+	assert_int_equal(sent(3).seals, 0);
 	meet(4, SEALS);
-	assert_true(sent(4).records == 1 && sent(4).seals == 1);
+	assert_int_equal(sent(4).records, 1);
+	assert_int_equal(sent(4).seals, 1);
 }
 
 OWNED_TEST(an_old_link_fetches_bulk_without_seals_and_without_a_window)
@@ -183,7 +187,8 @@ OWNED_TEST(an_old_link_fetches_bulk_without_seals_and_without_a_window)
 	befriend(0, BULK);
 	put_owned(2 * SEALS_MAX);
 	fetch_all(0);
-	assert_true(sent(0).records == 2 * SEALS_MAX && sent(0).seals == 0);
+	assert_int_equal(sent(0).records, 2 * SEALS_MAX);
+	assert_int_equal(sent(0).seals, 0);
 	assert_null(said(f, MSG_LIVELINESS));
 }
 
@@ -199,7 +204,8 @@ OWNED_TEST(each_owned_record_needs_its_own_verdict)
 	add_sealed(&b, OWNED "b", 1, 1);
 	add_record(&b, OWNED "c", 1, DELETED);
 	hear_values(0, (struct msg_values){ .records = bytes_of(&b) });
-	assert_true(table()->live == 1 && sent(1).records == 1);
+	assert_int_equal(table()->live, 1);
+	assert_int_equal(sent(1).records, 1);
 	hear_values(0, (struct msg_values){ .records = bytes_of(&b),
 					    .verified = verified });
 	assert_non_null(table_find(table(), text_of(OWNED "b")));
@@ -230,7 +236,8 @@ OWNED_TEST(only_a_refused_record_that_would_win_raises_a_doubt)
 	hear_owned(0, OWNED "a", 5, false);
 	assert_false(doubts_exist(&table()->doubts));
 	hear_owned(0, OWNED "a", 6, false);
-	assert_true(is_doubted(OWNED "a") && !is_doubted(OWNED "b"));
+	assert_true(is_doubted(OWNED "a"));
+	assert_false(is_doubted(OWNED "b"));
 	assert_false(wait_said(f, MSG_SUMS, 10000));
 	assert_true(is_doubted(OWNED "a"));
 }
@@ -308,7 +315,8 @@ OWNED_TEST(an_old_neighbor_acknowledges_only_ordinary_writes)
 	put_ordinary("a");
 	serial = sent(0).serial;
 	hear_values(0, (struct msg_values){ .taken = serial });
-	assert_true(outlook().taken == serial && outlook().taken_sealed == 0);
+	assert_int_equal(outlook().taken, serial);
+	assert_int_equal(outlook().taken_sealed, 0);
 	meet(1, OLD);
 	assert_int_equal(sent(1).serial, 0);
 	meet(2, SEALS);
@@ -346,7 +354,8 @@ OWNED_TEST(changes_wait_for_a_ping_after_each_window)
 	reply_to_ping(0);
 	assert_int_equal(fill_window(), SEALS_MAX);
 	reply_to_ping(0);
-	assert_true(sent(0).seals == 1 && sent(0).serial == table()->serial);
+	assert_int_equal(sent(0).seals, 1);
+	assert_int_equal(sent(0).serial, table()->serial);
 	assert_null(said(f, MSG_LIVELINESS));
 }
 
@@ -399,7 +408,8 @@ OWNED_TEST(fetched_chunks_wait_for_a_ping_after_each_window)
 		left -= seals;
 		reply_to_ping(0);
 	}
-	assert_true(sent(0).seals == left && left < 2 * SEALS_MAX);
+	assert_int_equal(sent(0).seals, left);
+	assert_compare(left, <, 2 * SEALS_MAX);
 	assert_int_equal(sent(0).serial, table()->serial);
 }
 

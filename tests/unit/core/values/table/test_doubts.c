@@ -22,26 +22,34 @@ static bool has(const char *key)
 
 DOUBTS_TEST(a_doubt_concerns_only_its_key_until_all_end)
 {
-	assert_false(doubts_exist(&d) || has(OWNED "ab"));
+	assert_false(doubts_exist(&d));
+	assert_false(has(OWNED "ab"));
 	doubts_add(&d, text_of(OWNED "ab"));
 	doubts_add(&d, text_of(OWNED "ab"));
 	doubts_add(&d, text_of("file~" OWNED "c"));
 	assert_int_equal(d.count, 2);
-	assert_true(has(OWNED "ab") && has("file~" OWNED "c"));
-	assert_false(has(OWNED "a") || has(OWNED "abc") || has(OWNED "c"));
+	assert_true(has(OWNED "ab"));
+	assert_true(has("file~" OWNED "c"));
+	assert_false(has(OWNED "a"));
+	assert_false(has(OWNED "abc"));
+	assert_false(has(OWNED "c"));
 	doubts_clear(&d);
-	assert_false(doubts_exist(&d) || has(OWNED "ab"));
+	assert_false(doubts_exist(&d));
+	assert_false(has(OWNED "ab"));
 	assert_int_equal(d.ends, 1);
 }
 
 DOUBTS_TEST(a_list_is_in_doubt_if_it_would_show_such_a_key)
 {
 	doubts_add(&d, text_of("file~" OWNED "a"));
-	assert_false(doubts_match(&d, "") || doubts_match(&d, OWNED ">"));
+	assert_false(doubts_match(&d, ""));
+	assert_false(doubts_match(&d, OWNED ">"));
 	assert_true(doubts_match(&d, "file~" OWNED ">"));
 	doubts_add(&d, text_of(OWNED "a"));
-	assert_true(doubts_match(&d, "") && doubts_match(&d, "b " OWNED "*"));
-	assert_false(doubts_match(&d, OWNED "b") || doubts_match(&d, "b.>"));
+	assert_true(doubts_match(&d, ""));
+	assert_true(doubts_match(&d, "b " OWNED "*"));
+	assert_false(doubts_match(&d, OWNED "b"));
+	assert_false(doubts_match(&d, "b.>"));
 	doubts_add_all(&d);
 	assert_true(doubts_match(&d, OWNED "b"));
 	assert_false(doubts_match(&d, "b.>"));
@@ -67,7 +75,8 @@ DOUBTS_TEST(beyond_the_limit_all_owned_keys_are_in_doubt)
 	doubts_add_all(&d);
 	assert_int_equal(d.lines.len, bytes);
 	doubts_restore(&copy, (struct plain_text){ d.lines.data, bytes });
-	assert_true(copy.all && copy.count == d.count);
+	assert_true(copy.all);
+	assert_int_equal(copy.count, d.count);
 	doubts_clear(&copy);
 }
 
@@ -77,7 +86,8 @@ DOUBTS_TEST(without_memory_all_owned_keys_are_in_doubt)
 		scarce_after(n, true);
 		doubts_add(&d, text_of(OWNED "a"));
 		assert_int_not_equal(scarce_end(), 0);
-		assert_true(has(OWNED "a") && has(OWNED "b"));
+		assert_true(has(OWNED "a"));
+		assert_true(has(OWNED "b"));
 		doubts_clear(&d);
 	}
 }

@@ -74,8 +74,8 @@ static size_t compare(struct value_table *t, struct rng *rng, const char *text)
 			table_at(t, table_next_match(t, &at, &f, &effort));
 
 		if (v != NULL || at == t->serial) {
-			assert_true(v == next_plain(t, &plain_at, text,
-						    f.deletions_after));
+			assert_ptr_equal(v, next_plain(t, &plain_at, text,
+						       f.deletions_after));
 			assert_int_equal(at, plain_at);
 		}
 		found += v != NULL;
@@ -93,8 +93,8 @@ TEST(finds_exactly_what_the_plain_filter_passes)
 
 	rng_init(&rng, 1);
 	write_keys(&t, &rng, 1000);
-	assert_true(compare(&t, &rng, "") > 0);
-	assert_true(compare(&t, &rng, "$") > 0);
+	assert_compare(compare(&t, &rng, ""), >, 0);
+	assert_compare(compare(&t, &rng, "$"), >, 0);
 	assert_int_equal(compare(&t, &rng, TOPIC_FILTER_NONE), 0);
 	for (int round = 0; round < 300; round++) {
 		struct buf text = { 0 };
@@ -108,7 +108,7 @@ TEST(finds_exactly_what_the_plain_filter_passes)
 		found += compare(&t, &rng, (const char *)text.data);
 		buf_free(&text);
 	}
-	assert_true(found > 3000);
+	assert_compare(found, >, 3000);
 	table_free(&t);
 }
 
@@ -198,7 +198,7 @@ TEST(reads_few_keys_that_do_not_match)
 
 		fill(&t, *separator);
 		EACH_ROW (i, texts)
-			assert_true(keys_read(&t, texts[i]) < 100);
+			assert_compare(keys_read(&t, texts[i]), <, 100);
 		table_free(&t);
 	}
 }
@@ -212,7 +212,8 @@ TEST(stops_when_the_effort_is_used_up)
 
 	fill(&t, '.');
 	assert_int_equal(table_next_match(&t, &at, &f, &effort), INDEX_NONE);
-	assert_true(at > 0 && at <= 100);
+	assert_compare(at, >, 0);
+	assert_compare(at, <=, 100);
 	table_free(&t);
 }
 
@@ -229,6 +230,6 @@ TEST(a_list_reads_no_deleted_key)
 			 ERR_OK);
 	f.deletions_after = t.serial;
 	assert_int_equal(table_next_match(&t, &at, &f, &effort), INDEX_NONE);
-	assert_true(INT_MAX - effort < KEY_EFFORT);
+	assert_compare(INT_MAX - effort, <, KEY_EFFORT);
 	table_free(&t);
 }

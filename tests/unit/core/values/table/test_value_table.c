@@ -20,13 +20,16 @@ TEST(keeps_the_highest_version)
 	assert_int_equal(merge(&t, "a", 5, 10), ERR_OK);
 	assert_int_equal(merge(&t, "a", 5, 10), ERR_REFUSED);
 	assert_int_equal(merge(&t, "a", 4, DELETED), ERR_REFUSED);
-	assert_true(t.live == 1 && t.bytes == COST(10));
+	assert_int_equal(t.live, 1);
+	assert_int_equal(t.bytes, COST(10));
 	table_find(&t, text_of("a"))->handled = 77;
 	assert_int_equal(merge(&t, "a", 7, DELETED), ERR_OK);
 	assert_int_equal(merge(&t, "a", 6, 10), ERR_REFUSED);
 	assert_true(found_record(&t, "a").deleted);
 	assert_int_equal(table_find(&t, text_of("a"))->handled, 77);
-	assert_true(t.live == 0 && t.bytes == COST(0) && t.newest == 7);
+	assert_int_equal(t.live, 0);
+	assert_int_equal(t.bytes, COST(0));
+	assert_int_equal(t.newest, 7);
 	table_free(&t);
 }
 
@@ -57,7 +60,7 @@ TEST(lists_each_key_at_its_last_change)
 	assert_text(value_record(table_next(&t, &at)).key, "a");
 	for (uint64_t version = 2; version < 1000; version++)
 		assert_int_equal(merge(&t, "a", version, 0), ERR_OK);
-	assert_true(t.log.len < 200);
+	assert_compare(t.log.len, <, 200);
 	t.serial++; /* a change without a record */
 	assert_text(value_record(table_next(&t, &at)).key, "b");
 	assert_int_equal(value_record(table_next(&t, &at)).version, 999);
@@ -117,8 +120,10 @@ TEST(stamps_writes_above_the_clock_and_the_key)
 		table_assign_versions(&t, bytes_of(&writes), &how, &out),
 		ERR_OK);
 	rest = bytes_of(&out);
-	assert_true(record_next(&rest, &r) && r.version == 501);
-	assert_true(record_next(&rest, &r) && r.version == 100);
+	assert_true(record_next(&rest, &r));
+	assert_int_equal(r.version, 501);
+	assert_true(record_next(&rest, &r));
+	assert_int_equal(r.version, 100);
 	assert_text(r.writer, "me");
 	assert_int_equal(t.serial, 1);
 	how.limit = COST(1) + COST(5);
@@ -223,9 +228,12 @@ TEST(counts_machines_apart_from_values)
 	assert_int_equal(merge(&t, "$a", 7, 1), ERR_OK);
 	assert_int_equal(merge(&t, "$a", 8, 1), ERR_OK);
 	assert_int_equal(merge(&t, "$b", 9, DELETED), ERR_OK);
-	assert_true(t.live == 1 && t.machines == 1 && t.newest == 5);
+	assert_int_equal(t.live, 1);
+	assert_int_equal(t.machines, 1);
+	assert_int_equal(t.newest, 5);
 	assert_int_equal(merge(&t, "$a", 9, DELETED), ERR_OK);
-	assert_true(t.live == 1 && t.machines == 0);
+	assert_int_equal(t.live, 1);
+	assert_int_equal(t.machines, 0);
 	table_free(&t);
 }
 
@@ -253,7 +261,8 @@ TEST(limits_live_data_and_marks_apart)
 
 	assert_int_equal(merge(&t, "a", 1, 2000), ERR_OK);
 	assert_int_equal(merge(&t, "file~gone", 1, 50), ERR_OK);
-	assert_true(t.live == 1 && t.live_bytes == t.bytes);
+	assert_int_equal(t.live, 1);
+	assert_int_equal(t.live_bytes, t.bytes);
 	assert_int_equal(merge(&t, "file~gone", 2, DELETED), ERR_OK);
 	EACH_ROW (i, rows) {
 		struct stamp_options how = { text_of("w"), 1, rows[i].limit,
@@ -286,7 +295,8 @@ TEST(a_seal_is_stored_but_changes_neither_the_sums_nor_the_room)
 	}
 	assert_memory_equal(t.sums, bare.sums, sizeof t.sums);
 	assert_int_equal(t.bytes, bare.bytes + SEAL_BYTES);
-	assert_true(t.live_bytes == bare.bytes && t.owned_bytes == bare.bytes);
+	assert_int_equal(t.live_bytes, bare.bytes);
+	assert_int_equal(t.owned_bytes, bare.bytes);
 	v = table_find(&t, text_of(OWNED "a"));
 	r = first_record((struct bytes){ v->encoded, value_size(v, true) });
 	assert_true(owner_verify_record(&r));

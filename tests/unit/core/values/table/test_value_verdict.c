@@ -246,7 +246,7 @@ TEST(a_doubt_turns_a_miss_into_unknown_and_gives_other_reads_a_warning)
 				 rows[i].status);
 		if (value_judge_read(&o, rows[i].action, rows[i].found,
 				     rows[i].expired, &r))
-			assert_non_null(strstr(r.reason, "signature"));
+			assert_contains(r.reason, "signature");
 	}
 }
 
@@ -258,7 +258,7 @@ TEST(a_doubt_does_not_hide_that_the_table_is_incomplete)
 	o.doubted = true;
 	assert_true(value_judge_read(&o, VALUE_GET, false, false, &r));
 	assert_int_equal(r.status, VALUE_UNKNOWN);
-	assert_non_null(strstr(r.reason, "max_values"));
+	assert_contains(r.reason, "max_values");
 }
 
 TEST(an_owned_write_needs_a_neighbor_with_seals_or_the_disk)
