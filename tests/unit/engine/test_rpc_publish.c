@@ -2,20 +2,21 @@
  * wraps the hub, the journal and the publisher with the functions here. */
 #include "engine/gateway/rpc_publish.h"
 
+#include "invariants/invariant.h"
 #include "test.h"
 
 #include "engine/gateway/acks.h"
 #include "engine/gateway/sender_log.h"
 #include "engine/gateway/senders.h"
+#include "engine/member/hub/hub.h"
+#include "engine/member/journal.h"
+#include "engine/member/publisher.h"
+#include "engine/values/machines.h"
 #include "io/os/clock.h"
 #include "io/os/state.h"
 
 #include <errno.h>
 #include <unistd.h>
-
-#define WRAP(type, name, ...)            \
-	type __wrap_##name(__VA_ARGS__); \
-	type __wrap_##name(__VA_ARGS__)
 
 static const struct identity self = {
 	.incarnation = 1, .addr = { { 127, 0, 0, 1 }, 1, .family = ADDR_V4 }
@@ -28,13 +29,15 @@ static uint64_t synced;
 static int64_t waited_until_ms;
 static bool out_of_memory;
 
-WRAP(struct outlook, hub_outlook, struct hub *h)
+WRAP(hub_outlook);
+struct outlook __wrap_hub_outlook(struct hub *h)
 {
 	(void)h;
 	return node;
 }
 
-WRAP(bool, hub_wait_taken, struct hub *h, uint64_t seq, int64_t deadline_ms)
+WRAP(hub_wait_taken);
+bool __wrap_hub_wait_taken(struct hub *h, uint64_t seq, int64_t deadline_ms)
 {
 	(void)h;
 	(void)seq;
@@ -42,20 +45,23 @@ WRAP(bool, hub_wait_taken, struct hub *h, uint64_t seq, int64_t deadline_ms)
 	return false;
 }
 
-WRAP(size_t, machines_count, const struct member *m)
+WRAP(machines_count);
+size_t __wrap_machines_count(const struct member *m)
 {
 	(void)m;
 	return machines;
 }
 
-WRAP(struct journal_state, journal_state, struct journal *j)
+WRAP(journal_state);
+struct journal_state __wrap_journal_state(struct journal *j)
 {
 	(void)j;
 	return (struct journal_state){ 1, .committed = 1, .synced = synced };
 }
 
-WRAP(void, journal_request_flush, struct journal *j, uint64_t commit,
-     uint64_t sync)
+WRAP(journal_request_flush);
+void __wrap_journal_request_flush(struct journal *j, uint64_t commit,
+				  uint64_t sync)
 {
 	(void)j;
 	(void)commit;
@@ -63,8 +69,10 @@ WRAP(void, journal_request_flush, struct journal *j, uint64_t commit,
 }
 
 /* Memory runs out after the message has got its seq. */
-WRAP(enum err, publisher_send_for, struct member *m, const struct proxy *proxy,
-     const struct line *lines, size_t n, struct range *said)
+WRAP(publisher_send_for);
+enum err __wrap_publisher_send_for(struct member *m, const struct proxy *proxy,
+				   const struct line *lines, size_t n,
+				   struct range *said)
 {
 	(void)m;
 	(void)lines;
@@ -75,8 +83,9 @@ WRAP(enum err, publisher_send_for, struct member *m, const struct proxy *proxy,
 	return ERR_NOMEM;
 }
 
-WRAP(enum err, state_write, struct state *s, const char *name,
-     const void *bytes, size_t n)
+WRAP(state_write);
+enum err __wrap_state_write(struct state *s, const char *name,
+			    const void *bytes, size_t n)
 {
 	errno = ENOMEM;
 	return out_of_memory ? ERR_SYSTEM : state_append(s, name, bytes, n);
