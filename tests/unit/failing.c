@@ -4,7 +4,13 @@
 
 #include <signal.h>
 
-#include "base/err.h"
+#include "base/crypto.h"
+
+/* main.c calls this. The real one would need most of src/base. */
+enum err crypto_init(void)
+{
+	return ERR_OK;
+}
 
 static const struct {
 	const char *name;
