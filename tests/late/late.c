@@ -18,8 +18,11 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Long enough for a test to act meanwhile, and far below its deadlines. */
-#define SYNC_MAX_MS 300
+/* Each sync outlasts the 100 ms between two reports of progress, so that a
+ * client always sees the state before it. */
+#define SYNC_MIN_MS 120
+#define SYNC_MAX_MS 200
+/* Long enough for the command to run, and for a test to act on its output. */
 #define SPAWN_MS 300
 /* Shorter, because each connection starts a thread. */
 #define THREAD_MAX_MS 20
@@ -63,12 +66,12 @@ static void delay(long ms)
 	errno = error;
 }
 
-static void delay_up_to(long max_ms)
+static void delay_between(long min_ms, long max_ms)
 {
 	uint16_t random;
 
 	INVARIANT(getrandom(&random, sizeof random, 0) == sizeof random);
-	delay(random % max_ms);
+	delay(min_ms + random % (max_ms - min_ms));
 }
 
 /* --- syncs ---------------------------------------------------------------- */
@@ -76,7 +79,7 @@ static void delay_up_to(long max_ms)
 static int sync_late(sync_function *next, int fd)
 {
 	if (is_late)
-		delay_up_to(SYNC_MAX_MS);
+		delay_between(SYNC_MIN_MS, SYNC_MAX_MS);
 	return next(fd);
 }
 
@@ -136,7 +139,7 @@ static void *start_late(void *allocated)
 	struct late_start start = *(struct late_start *)allocated;
 
 	free(allocated);
-	delay_up_to(THREAD_MAX_MS);
+	delay_between(0, THREAD_MAX_MS);
 	return start.run(start.argument);
 }
 

@@ -46,13 +46,13 @@ def test_threads_start_late(net):
 
 
 def test_the_syncs_of_sqlite_are_late(net):
-    """SQLite syncs each post, and a sync waits 150 ms on average."""
+    """SQLite syncs each post, and a sync waits at least 120 ms."""
     net.start_seeds(1)
     host = JournalHost(net, peer__name="shop")
     host.env = LATE
     post = "post", "log", "reading", "--machine=shop", "--wait=60"
     assert host.up().run(*post).returncode == 0
-    assert seconds(lambda: host.run(*post).check_returncode(), 16) > 0.7
+    assert min(seconds(lambda: host.run(*post).check_returncode()) for _ in range(3)) > 0.12
 
 
 def test_a_daemon_goes_on_late_after_it_has_started_a_command(net):
