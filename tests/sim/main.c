@@ -184,8 +184,6 @@ static void complain(struct sim *s, const struct account *a)
 	else if (has_shops(s) && check_all_fits(s) &&
 		 s->traffic.reported_lost > 0)
 		check_failed(s, "R22", "a shop has a gap without an eviction");
-	else if (has_slow_source(s) && s->traffic.reported_lost > 0)
-		check_failed(s, "R10", "a shop has a gap beside fast sources");
 	else if (a->dropped > 0 && check_all_leave(s))
 		check_failed(s, "R15",
 			     "%llu messages are gone with peers that left when "

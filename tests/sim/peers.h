@@ -49,6 +49,9 @@ struct peer {
 	/* For gaps.c: when each message became wanted, when the current audit
 	 * asked the neighbors, and when the output last stood still. */
 	int64_t *wanted_ms, audit_ms, choked_ms;
+	/* For shops.c: the seconds for which it has been able to fetch each
+	 * message from a fast neighbor; or NULL. */
+	uint32_t *offered_s;
 	struct start start;
 	struct away away;
 	int64_t tick_ms;   /* of the ITEM_TICK that counts; NEVER_MS: none */

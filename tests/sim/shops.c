@@ -6,6 +6,9 @@
 #define MISSED_MS 20000
 #define ALARM_MS 5000
 #define RESTART_MS 2000 /* a publisher rests before and after its restart */
+/* The time to fetch a message from a fast neighbor. In sim-sweep.sh --sources,
+ * the slowest of the fast lines needs 7 s for the largest backlog. */
+#define FETCH_S 8
 
 bool has_shops(const struct sim *s)
 {
@@ -58,10 +61,68 @@ static void restart_if_due(struct sim *s)
 	w->restarts++;
 }
 
+enum source { NO_SOURCE, SLOW_PATH, FAST_PATH };
+
+/* Returns the best path to a neighbor that holds the message. */
+static enum source best_source(struct sim *s, uint32_t peer, uint32_t number)
+{
+	enum source best = NO_SOURCE;
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		uint32_t other = peers_neighbor(s, peer, i);
+
+		if (other == NOBODY || !check_holds(s, other, number))
+			continue;
+		if (slow_path_rate(s, other, peer) == slow_rate(s, peer))
+			return FAST_PATH;
+		best = SLOW_PATH;
+	}
+	return best;
+}
+
+/* Adds a second to each message that the peer could fetch over a fast path.
+ * R10 fetches the oldest first, so one that only the slow server holds may
+ * delay all later ones. */
+static void count_offers(struct sim *s, uint32_t peer)
+{
+	struct peer *p = &s->peers.v[peer];
+
+	if (p->state != PEER_RUNS)
+		return;
+	if (p->offered_s == NULL)
+		p->offered_s = sim_alloc(s->traffic.max, sizeof *p->offered_s);
+	for (uint32_t i = 0; i < s->traffic.n; i++) {
+		enum source source;
+
+		if (traffic_has(p->got, i))
+			continue;
+		source = best_source(s, peer, i);
+		if (source == SLOW_PATH)
+			return;
+		if (source == FAST_PATH)
+			p->offered_s[i]++;
+	}
+}
+
+void shops_check_loss(struct sim *s, uint32_t peer, uint32_t number)
+{
+	const struct published *m = &s->traffic.v[number];
+	const uint32_t *offered_s = s->peers.v[peer].offered_s;
+
+	if (offered_s != NULL && offered_s[number] >= FETCH_S)
+		check_failed(s, "R10",
+			     "peer %u loses seq %u of peer %u, which a fast "
+			     "neighbor held for %u s",
+			     peer, m->seq, m->origin, offered_s[number]);
+}
+
 void shops_tick(struct sim *s)
 {
 	struct traffic *t = &s->traffic;
 
+	if (has_slow_source(s) && sim_now(s) % 1000 == 0)
+		for (uint32_t i = 0; i < s->peers.n; i++)
+			count_offers(s, i);
 	restart_if_due(s);
 	if (t->left == 0 || t->left > s->options.alarms ||
 	    sim_now(s) < s->slow.alarm_ms)

@@ -14,7 +14,12 @@ bool has_slow_source(const struct sim *s);
 bool is_shop(const struct sim *s, uint32_t peer);
 /* Takes shops offline, and delays the stream until their links are down. */
 void shops_begin(struct sim *s);
-/* Restarts the first publisher, or publishes an alarm, if that is due. */
+/* Call it every millisecond. It restarts the first publisher, publishes an
+ * alarm, or notes what fast neighbors offer, if that is due. */
 void shops_tick(struct sim *s);
+/* Call it when the peer reports the message as lost. With MBITS:source, the run
+ * fails if there was time to fetch the message from a fast neighbor (R10).
+ * Without such a neighbor, the stores can evict faster than a shop fetches. */
+void shops_check_loss(struct sim *s, uint32_t peer, uint32_t number);
 
 #endif
