@@ -23,12 +23,11 @@
 
 /* Loops over an array with the index `i`. A failure in the body shows the
  * row's index and source text. Loops may nest, and may be left in any way. */
-#define EACH_ROW(i, rows) \
-	ROW_LOOP(i, #rows, sizeof(rows) / sizeof *(rows), NULL)
+#define EACH_ROW(i, rows) ROW_LOOP(i, #rows, COUNT_OF(rows), NULL)
 
 /* EACH_ROW for a table with a field `name`, which a failure shows too. */
 #define EACH_NAMED_ROW(i, rows) \
-	ROW_LOOP(i, #rows, sizeof(rows) / sizeof *(rows), (rows)[i].name)
+	ROW_LOOP(i, #rows, COUNT_OF(rows), (rows)[i].name)
 
 #define ROW_LOOP(i, table, count, name)                                  \
 	for (size_t i = 0,                                               \
