@@ -190,6 +190,19 @@ static void show_string(const char *text, const char *s, size_t focus)
 	show_bytes(text, s, s != NULL ? strlen(s) : 0, focus, TEXT_SHOWN);
 }
 
+void explain_null(const char *file, int line, const char *text, const void *p,
+		  bool is_string)
+{
+	if (p == NULL)
+		return;
+	begin(file, line, text, "==", "NULL");
+	if (is_string) /* often the reason for a refusal */
+		show_string(text, p, 0);
+	else
+		show_pointer(text, (uintptr_t)p);
+	finish(file, line);
+}
+
 void explain_strings(const char *file, int line, const char *a_text,
 		     const char *b_text, bool equal, const char *a,
 		     const char *b)

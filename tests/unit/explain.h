@@ -42,7 +42,7 @@ void row_leave(const size_t *depth);
 /* Prints the rows that this thread's loops are at, and forgets them. */
 void explain_rows(void);
 
-/* Prints the lines of tests that are on the call stack, except for this one. */
+/* Prints the project's lines on the call stack, except for the given one. */
 void explain_callers(const char *file, int line);
 
 /* --- assertions ----------------------------------------------------------- */
@@ -86,9 +86,10 @@ void explain_callers(const char *file, int line);
 #define fail_msg(...) explain_failure(__FILE__, __LINE__, __VA_ARGS__)
 #define assert_true(c) explain_truth(__FILE__, __LINE__, #c, true, (c) != 0)
 #define assert_false(c) explain_truth(__FILE__, __LINE__, #c, false, (c) != 0)
-#define assert_null(p)                                                         \
-	explain_pointers(__FILE__, __LINE__, #p, "NULL", true, (uintptr_t)(p), \
-			 0)
+#define assert_null(p)                                     \
+	explain_null(                                      \
+		__FILE__, __LINE__, #p, (const void *)(p), \
+		__builtin_types_compatible_p(__typeof__(p), const char *))
 #define assert_non_null(p)                                      \
 	explain_pointers(__FILE__, __LINE__, #p, "NULL", false, \
 			 (uintptr_t)(p), 0)
@@ -136,6 +137,8 @@ void explain_truth(const char *file, int line, const char *text, bool wanted,
 		   bool got);
 void explain_pointers(const char *file, int line, const char *a_text,
 		      const char *b_text, bool equal, uintptr_t a, uintptr_t b);
+void explain_null(const char *file, int line, const char *text, const void *p,
+		  bool is_string);
 void explain_integers(const char *file, int line, const char *a_text,
 		      const char *b_text, bool equal, uintmax_t a, uintmax_t b);
 void explain_range(const char *file, int line, const char *n_text,

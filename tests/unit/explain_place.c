@@ -239,28 +239,40 @@ static int note_load_address(struct dl_phdr_info *info, size_t size, void *arg)
 static _Unwind_Reason_Code note_frame(struct _Unwind_Context *frame, void *arg)
 {
 	struct stack *s = arg;
-	/* The return address may belong to the line after the call. */
-	uintptr_t call = _Unwind_GetIP(frame) - 1 - s->load_address;
+	int is_exact = 0;
+	uintptr_t call = _Unwind_GetIPInfo(frame, &is_exact) - s->load_address;
 
+	if (!is_exact)
+		call--; /* a return address may belong to the next line */
 	sprintf(strchr(s->addresses, '\0'), " %jx", (uintmax_t)call);
 	return ++s->count < FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
 }
 
-/* Prints a line of addr2line, "/path/file.c:12", if it names a test's line. */
+/* An invariant prints its own line. The optimizer merges the aborts of several
+ * invariants, so the stack could name a wrong one. */
+static bool is_worth_showing(const char *file)
+{
+	return strstr(file, "tests/unit/explain") != file &&
+	       strstr(file, "tests/invariants/") != file &&
+	       strcmp(file, "tests/unit/main.c") != 0;
+}
+
+/* Prints a line of addr2line, "/path/file.c:12", if it is in src or tests. */
 static void show_caller(char *place, const char *own_file, int own_line)
 {
 	char *colon = strrchr(place, ':'), *file = NULL;
 	const char *statement;
 	long line;
 
-	for (char *at = place; (at = strstr(at, "/tests/")) != NULL; at++)
-		file = at + 1;
+	for (char *at = place; *at != '\0'; at++)
+		if (strncmp(at, "/tests/", 7) == 0 ||
+		    strncmp(at, "/src/", 5) == 0)
+			file = at + 1;
 	if (file == NULL || colon == NULL || colon < file)
 		return;
 	*colon = '\0';
 	line = strtol(colon + 1, NULL, 10);
-	if (line == 0 || strstr(file, "/unit/explain") != NULL ||
-	    strcmp(file, "tests/unit/main.c") == 0 ||
+	if (line == 0 || !is_worth_showing(file) ||
 	    (line == own_line && strcmp(file, own_file) == 0))
 		return;
 	fprintf(stderr, "  called from %s:%ld", file, line);

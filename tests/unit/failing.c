@@ -75,6 +75,13 @@ TEST(pointer)
 	assert_non_null(strchr("abc", 'x'));
 }
 
+TEST(refusal)
+{
+	const char *reason = "too long";
+
+	assert_null(reason);
+}
+
 TEST(string)
 {
 	const char *line = "a\tb\n";

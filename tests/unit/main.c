@@ -15,6 +15,7 @@
 static struct CMUnitTest tests[TESTS_MAX];
 static size_t count, started;
 static CMFixtureFunction before, after;
+static struct sigaction cmocka_on_segv;
 
 void test_enter(struct CMUnitTest test)
 {
@@ -73,8 +74,8 @@ static int set_up(void **state)
 	return own != NULL ? own(state) : 0;
 }
 
-/* A crash or skip() leaves a table's loop without passing an assertion, so
- * the row is reported here, and does not leak into the next test. */
+/* skip() and some signals leave a table's loop without passing an assertion,
+ * so the row is reported here, and does not leak into the next test. */
 static int tear_down(void **state)
 {
 	CMFixtureFunction own = tests[started - 1].teardown_func;
@@ -83,28 +84,42 @@ static int tear_down(void **state)
 	return own != NULL ? own(state) : 0;
 }
 
-/* A broken invariant aborts the program, and cmocka does not catch that. */
-static void explain_abort(int number)
+/* Shows where the program crashed, or where a broken invariant aborted it.
+ * Then passes the signal on. */
+static void explain_signal(int number)
 {
-	alarm(10); /* the aborted code may hold a lock that stdio needs */
+	const struct sigaction fatal = { .sa_handler = SIG_DFL };
+
+	/* These calls are unsafe in a handler. The alarm ends a deadlock. */
+	alarm(10);
 	explain_callers("", 0);
 	explain_rows();
-	signal(number, SIG_DFL);
+	alarm(0);
+	sigaction(number, number == SIGSEGV ? &cmocka_on_segv : &fatal, NULL);
 	raise(number);
+}
+
+/* cmocka sets its own handlers before each test, so ours are set here. */
+static void run_watched(void **state)
+{
+	const struct sigaction ours = { .sa_handler = explain_signal };
+
+	sigaction(SIGSEGV, &ours, &cmocka_on_segv);
+	sigaction(SIGABRT, &ours, NULL);
+	tests[started - 1].test_func(state);
 }
 
 int main(int argc, char **argv)
 {
 	static struct CMUnitTest run[TESTS_MAX]; /* cmocka omits unused ones */
-	const struct sigaction on_abort = { .sa_handler = explain_abort };
 
 	select_tests(argc, argv);
 	for (size_t i = 0; i < count; i++) {
 		run[i] = tests[i];
+		run[i].test_func = run_watched;
 		run[i].setup_func = set_up;
 		run[i].teardown_func = tear_down;
 	}
-	sigaction(SIGABRT, &on_abort, NULL);
 	/* The checks of modes differ in a pod. */
 	if (unsetenv("KUBERNETES_SERVICE_HOST") != 0 || crypto_init() != ERR_OK)
 		return 1;

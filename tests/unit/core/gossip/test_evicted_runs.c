@@ -72,7 +72,6 @@ TEST(the_user_missed_what_is_gone_at_all_neighbors)
 	EACH_ROW (i, rows) {
 		struct fixture *f = fixture_back(3);
 
-		print_message("row %zu\n", i);
 		for (uint8_t slot = 0; slot < 3; slot++)
 			if (rows[i].gone_ms[slot] != NONE)
 				tell_gone(f, slot, rows[i].gone_ms[slot],

@@ -463,7 +463,6 @@ EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
 	EACH_ROW (i, rows) {
 		unsigned links = 0;
 
-		print_message("row %zu\n", i);
 		for (int k = 0; k < 600; k++)
 			links += is_linked(rows[i].how, rows[i].daemon);
 		assert_in_range(links, rows[i].rare ? 1 : 600,
