@@ -4,9 +4,9 @@
  * which gets stolen. A machine's key is a capital letter, and a network key is
  * a digit. Times and serials are small numbers of milliseconds.
  *
- * A list of keys reads "bakery key B at 1, "
-"ghost no key at 8". The time is when
- * the key was first seen, or the serial of the notice that has excluded it. */
+ * A list of keys reads "bakery key B at 1, ghost no key at 8". The time is
+ * when the key was first seen, or the serial of the notice that has excluded
+ * it. */
 #ifndef EXCLUSION_SCENE_H
 #define EXCLUSION_SCENE_H
 
