@@ -60,9 +60,18 @@ static inline void transcribe(void *ctx, const struct sub_event *e)
 		 e->kind == SUB_GAP && e->evicted ? "*" : "");
 }
 
-/* Compares the transcript, and clears it. */
-#define assert_transcript(text) \
-	(assert_string_equal(transcript, text), transcript[0] = '\0')
+/* Returns the transcript, which is valid until the next call, and clears it. */
+static inline const char *take_transcript(void)
+{
+	static char taken[sizeof transcript];
+
+	memcpy(taken, transcript, sizeof taken);
+	transcript[0] = '\0';
+	return taken;
+}
+
+/* Clears the transcript first, so that a failure leaves the next test clean. */
+#define assert_transcript(text) assert_string_equal(take_transcript(), text)
 
 /* Parses one event and advances *text. The caller releases the batch. */
 static inline struct sub_event parse_event(const char **text)
