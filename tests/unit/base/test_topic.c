@@ -37,11 +37,10 @@ TEST(patterns_match_whole_words)
 	};
 
 	EACH_ROW (i, rows)
-		if (topic_matches_filter(rows[i].filter, rows[i].topic,
-					 strlen(rows[i].topic)) !=
-		    rows[i].passes)
-			fail_msg("'%s' and '%s'", rows[i].filter,
-				 rows[i].topic);
+		assert_int_equal(topic_matches_filter(rows[i].filter,
+						      rows[i].topic,
+						      strlen(rows[i].topic)),
+				 rows[i].passes);
 }
 
 TEST(only_a_pattern_for_keys_may_be_a_prefix)
@@ -98,9 +97,8 @@ TEST(patterns_overlap_if_a_key_can_match_both)
 	EACH_ROW (i, rows) {
 		const char *a = rows[i].a, *b = rows[i].b;
 
-		if (topic_filter_overlaps(a, b) != rows[i].overlap ||
-		    topic_filter_overlaps(b, a) != rows[i].overlap)
-			fail_msg("'%s' and '%s'", a, b);
+		assert_int_equal(topic_filter_overlaps(a, b), rows[i].overlap);
+		assert_int_equal(topic_filter_overlaps(b, a), rows[i].overlap);
 	}
 	assert_true(topic_filter_overlaps("", "a"));
 	assert_true(topic_filter_overlaps("b a", "a c b"));

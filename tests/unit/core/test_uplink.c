@@ -38,11 +38,11 @@ TEST(a_reply_is_judged_against_the_shortest_round_trip)
 		bool idle = cases[i].pause_ms == 0;
 
 		uplink_on_reply(&u, SENT, now_ms);
-		if ((u.delayed_ms == SENT) != cases[i].delayed ||
-		    (u.idle_ms == SENT) != idle ||
-		    u.busy_ms != (idle ? 0 : now_ms + cases[i].pause_ms) ||
-		    u.least_ms != cases[i].new_least_ms)
-			fail_msg("%s", cases[i].what);
+		assert_int_equal(u.delayed_ms == SENT, cases[i].delayed);
+		assert_int_equal(u.idle_ms == SENT, idle);
+		assert_int_equal(u.busy_ms,
+				 idle ? 0 : now_ms + cases[i].pause_ms);
+		assert_int_equal(u.least_ms, cases[i].new_least_ms);
 	}
 }
 
@@ -78,10 +78,10 @@ TEST(the_uplink_is_idle_after_enough_prompt_pings)
 				    .busy_ms = cases[i].busy_ms };
 		int64_t next_ms;
 
-		if (uplink_is_idle(&u, 1000, cases[i].pings, cases[i].sent_ms,
-				   &next_ms) != cases[i].idle ||
-		    next_ms != cases[i].next_ms)
-			fail_msg("%s", cases[i].what);
+		assert_int_equal(uplink_is_idle(&u, 1000, cases[i].pings,
+						cases[i].sent_ms, &next_ms),
+				 cases[i].idle);
+		assert_int_equal(next_ms, cases[i].next_ms);
 	}
 }
 

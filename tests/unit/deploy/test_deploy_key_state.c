@@ -22,8 +22,8 @@ TEST(what_refresh_makes_of_the_answers)
 	};
 
 	EACH_ROW (i, rows)
-		if (key_state_of(rows[i].accepted, rows[i].refused,
-				 rows[i].answered,
-				 rows[i].has_excluded) != rows[i].state)
-			fail_msg("row %zu", i);
+		assert_int_equal(key_state_of(rows[i].accepted, rows[i].refused,
+					      rows[i].answered,
+					      rows[i].has_excluded),
+				 rows[i].state);
 }

@@ -43,10 +43,9 @@ TEST(acknowledgement_follows_the_table)
 		assert_int_equal(acks_update(&a, &in), r->taken < 10);
 		in.now_ms += r->waited_ms;
 		assert_false(acks_update(&a, &in));
-		if (a.safe != r->safe || a.shown != r->shown ||
-		    a.queued != r->queued)
-			fail_msg("%s: safe %d, shown %d, queued %d", r->name,
-				 (int)a.safe, (int)a.shown, (int)a.queued);
+		assert_int_equal(a.safe, r->safe);
+		assert_int_equal(a.shown, r->shown);
+		assert_int_equal(a.queued, r->queued);
 	}
 }
 

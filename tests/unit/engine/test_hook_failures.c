@@ -38,8 +38,7 @@ TEST(a_success_resolves_only_failures_of_its_member)
 		for (int k = 0; k < 3000; k++) /* repeats take no room */
 			note(&f, r->failure, true);
 		note(&f, r->success, false);
-		if (hook_failures_exist(&f) != r->remains)
-			fail_msg("%s, then %s", r->failure, r->success);
+		assert_int_equal(hook_failures_exist(&f), r->remains);
 		hook_failures_free(&f);
 	}
 }

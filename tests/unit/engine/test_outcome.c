@@ -88,8 +88,8 @@ TEST(each_view_has_its_outcome)
 		j = outcome_for_applied(&r->view,
 					r->question == ALL_KEYS ? NULL : &stamp,
 					&listed, r->question == SELECTED_KEY);
-		if (j.outcome != r->outcome || j.pending != r->pending)
-			fail_msg("row %td", r - table);
+		assert_int_equal(j.outcome, r->outcome);
+		assert_int_equal(j.pending, r->pending);
 	}
 }
 

@@ -21,10 +21,11 @@ TEST(only_a_met_expect_excuses_a_partial_list)
 		const struct row *r = &table[i];
 		struct request q = { .expect = r->expect };
 
-		if (request_has_succeeded(&q, r->asked, r->ok, false) !=
-			    r->met ||
-		    request_has_succeeded(&q, r->asked, r->ok, true) !=
-			    r->met_if_partial)
-			fail_msg("row %td", r - table);
+		assert_int_equal(
+			request_has_succeeded(&q, r->asked, r->ok, false),
+			r->met);
+		assert_int_equal(
+			request_has_succeeded(&q, r->asked, r->ok, true),
+			r->met_if_partial);
 	}
 }

@@ -101,8 +101,7 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 		assert_true(parse(&now, r->now));
 		assert_true(results_keep_missing_rows(&now, &q, earlier.rows,
 						      earlier.count));
-		if (results_overall_verdict(&now, &q) != r->verdict)
-			fail_msg("row %td", r - table);
+		assert_int_equal(results_overall_verdict(&now, &q), r->verdict);
 		results_free_table(&earlier);
 		results_free_table(&now);
 	}

@@ -245,8 +245,7 @@ TEST(the_next_step_follows_from_the_time_and_the_members)
 
 		wait_begin(&w, T0, 60000, 0);
 		describe(wait_next_step(&w, T0 + r->now_ms, &q, &s), &text);
-		if (strcmp(buf_said(&text), r->step) != 0)
-			fail_msg("row %td: %s", r - table, buf_said(&text));
+		assert_string_equal(buf_said(&text), r->step);
 		results_free_table(&s);
 		buf_free(&stamps);
 		buf_free(&text);

@@ -37,6 +37,6 @@ TEST(what_join_does_with_a_key)
 	};
 
 	EACH_ROW (i, rows)
-		if (key_decide_verdict(&rows[i].facts) != rows[i].verdict)
-			fail_msg("row %zu", i);
+		assert_int_equal(key_decide_verdict(&rows[i].facts),
+				 rows[i].verdict);
 }

@@ -25,8 +25,9 @@ TEST(fields_are_read_as_json)
 	EACH_ROW (i, rows) {
 		struct answer_field f = answer_field(rows[i].text, "a");
 
-		if (f.found != rows[i].found || f.number != rows[i].number ||
-		    answer_is(rows[i].text, "a", rows[i].s) != f.found)
-			fail_msg("row %zu", i);
+		assert_int_equal(f.found, rows[i].found);
+		assert_int_equal(f.number, rows[i].number);
+		assert_int_equal(answer_is(rows[i].text, "a", rows[i].s),
+				 f.found);
 	}
 }

@@ -315,7 +315,8 @@ TEST(a_listed_peer_switches_on_request_if_it_may)
 		assert_int_equal(rounds_until_relayed(f, site), 0);
 		step(f, &relay);
 		if (addr_is_relayed(&node_self(f->node)->addr) != site.relayed)
-			fail_msg("%s", site.name);
+			fail_msg("%s: expected %s address", site.name,
+				 site.relayed ? "a relayed" : "a direct");
 		if (site.relayed)
 			withdrawal(f, (1u << seeds) - 1, 1);
 		step(f, &relay);

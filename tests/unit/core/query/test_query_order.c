@@ -73,7 +73,8 @@ TEST(each_queue_has_its_order)
 		for (size_t k = 0; list != NULL; k++)
 			order[k] = (char)('a' + (take(&list, NOW) - turns));
 		if (strcasecmp(order, rows[i].order) != 0)
-			fail_msg("row %zu: %s", i, order);
+			fail_msg("expected the order %s, found %s",
+				 rows[i].order, order);
 	}
 	assert_null(query_order_next(NULL, NOW));
 }
@@ -105,9 +106,8 @@ TEST(a_few_slow_answers_make_no_query_hopeless)
 
 		for (int k = 0; k < WORK_SAMPLES && rows[i].took_ms[k] > 0; k++)
 			work_time_add_sample(&work, rows[i].took_ms[k]);
-		if ((query_order_next(&old, NOW) == &old) !=
-		    rows[i].keeps_order)
-			fail_msg("row %zu", i);
+		assert_int_equal(query_order_next(&old, NOW) == &old,
+				 rows[i].keeps_order);
 	}
 }
 

@@ -50,9 +50,10 @@ TEST(a_query_waits_only_if_its_turn_comes_in_time)
 			answer(&p, rows[i].history[k].count,
 			       rows[i].history[k].each_ms);
 		now_ms = p.since_ms + rows[i].silent_ms;
-		if (query_may_wait(&p, (unsigned)rows[i].answers, now_ms,
-				   now_ms + rows[i].left_ms) != rows[i].waits)
-			fail_msg("row %zu", i);
+		assert_int_equal(query_may_wait(&p, (unsigned)rows[i].answers,
+						now_ms,
+						now_ms + rows[i].left_ms),
+				 rows[i].waits);
 	}
 }
 
