@@ -1,10 +1,12 @@
 /* The assertions of explain.h: what was expected, and the values.
- * explain_place.c adds the callers and the rows. */
+ * explain_place.c adds the callers and the steps, explain_rows.c the rows. */
 #include "test.h"
 
 #include <inttypes.h>
 
 #include "base/err.h"
+#include "source_names.h"
+#include "source_text.h"
 
 #define TEXT_SHOWN 600 /* bytes of a string; not tuned */
 #define BYTES_SHOWN 48 /* of a block of memory, whose escapes are longer */
@@ -20,18 +22,27 @@ static _Noreturn void finish(const char *file, int line)
 {
 	explain_callers(file, line);
 	explain_rows();
+	explain_steps();
 	_fail(file, line);
 	abort(); /* cmocka 1 does not declare that _fail never returns */
 }
 
 void explain_failure(const char *file, int line, const char *format, ...)
 {
+	static char message[1 << 16];
 	va_list args;
 
 	fprintf(stderr, "%s:%d: ", file, line);
 	va_start(args, format);
-	vfprintf(stderr, format, args);
+	vsnprintf(message, sizeof message, format, args);
 	va_end(args);
+	for (const char *at = message; *at != '\0'; at++) {
+		unsigned char c = (unsigned char)*at;
+		bool is_plain =
+			(c >= ' ' && c <= '~') || c == '\n' || c == '\t';
+
+		fprintf(stderr, is_plain ? "%c" : "\\x%02x", c);
+	}
 	fputc('\n', stderr);
 	finish(file, line);
 }
@@ -86,14 +97,65 @@ static void show_real(const char *text, long double x)
 	show(text, value);
 }
 
+/* Returns the enum constant that an expression stands for, or NULL. That is the
+ * expression itself, or what the current row has for a field like rows[i].kind.
+ */
+static const char *find_constant(const char *source, const char *file,
+				 const char *text, uintmax_t n)
+{
+	const char *word = strchr(text, '\0'), *name;
+
+	while (word > text && source_word_size(word - 1) > 0)
+		word--;
+	if (word > text)
+		word = strchr(".>", word[-1]) != NULL
+			       ? explain_row_value(source, file, word)
+			       : NULL;
+	name = word != NULL ? source_enum_name(source, word, n) : NULL;
+	return name != NULL && source_is_same_word(name, word) ? name : NULL;
+}
+
+/* Shows a number by its name, if it was compared with an enum's `constant`. */
+static bool show_enum(const char *source, const char *constant,
+		      const char *text, uintmax_t n)
+{
+	const char *name =
+		constant != NULL ? source_enum_name(source, constant, n) : NULL;
+
+	if (name == NULL)
+		return false;
+	if (!source_is_same_word(name, text))
+		fprintf(stderr, "    %s = %ju (%.*s)\n", text, n,
+			(int)source_word_size(name), name);
+	return true;
+}
+
+static void show_integers(const char *file, const char *a_text,
+			  const char *b_text, uintmax_t a, uintmax_t b)
+{
+	const char *source = source_read(file);
+	const char *constant = find_constant(source, file, b_text, b);
+
+	if (constant == NULL)
+		constant = find_constant(source, file, a_text, a);
+	if (constant != NULL && strncmp(constant, "ERR_", 4) == 0) {
+		show_integer(a_text, a, constant);
+		show_integer(b_text, b, constant);
+		return;
+	}
+	if (!show_enum(source, constant, a_text, a))
+		show_integer(a_text, a, b_text);
+	if (!show_enum(source, constant, b_text, b))
+		show_integer(b_text, b, a_text);
+}
+
 void explain_integers(const char *file, int line, const char *a_text,
 		      const char *b_text, bool equal, uintmax_t a, uintmax_t b)
 {
 	if ((a == b) == equal)
 		return;
 	begin(file, line, a_text, equal ? "==" : "!=", b_text);
-	show_integer(a_text, a, b_text);
-	show_integer(b_text, b, a_text);
+	show_integers(file, a_text, b_text, a, b);
 	finish(file, line);
 }
 

@@ -4,7 +4,13 @@
  *	    depth(t) = 3
  *	    rows[i].depth = 2
  *	  called from tests/unit/base/test_topic.c:58: check(&rows[i]);
- *	  in rows[4], tests/unit/base/test_topic.c:52: { "a/b", 2 }
+ *	  in rows[4], tests/unit/base/test_topic.c:52 (rows passed: 4, ...)
+ *	    .topic = "a/b"
+ *	    .depth = 2
+ *	    55 | TEST(a_slash_adds_a_level)
+ *	    56 | {
+ *	    57 |	EACH_ROW (i, rows)
+ *	    58 |		check(&rows[i]);
  *
  * test.h includes this file after cmocka, whose assertions it replaces under
  * their own names. Each argument is evaluated once.
@@ -42,8 +48,17 @@ void row_leave(const size_t *depth);
 /* Prints the rows that this thread's loops are at, and forgets them. */
 void explain_rows(void);
 
+/* Returns the source of a field's value in the current row, or NULL. `text` is
+ * what source_read returned for `file`. */
+const char *explain_row_value(const char *text, const char *file,
+			      const char *field);
+
 /* Prints the project's lines on the call stack, except for the given one. */
 void explain_callers(const char *file, int line);
+
+/* Quotes the test up to the line that explain_callers found in it. Does so only
+ * for the first few failures of a program. */
+void explain_steps(void);
 
 /* --- assertions ----------------------------------------------------------- */
 

@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include "base/crypto.h"
+#include "source_names.h"
 
 /* main.c calls this. The real one would need most of src/base. */
 enum err crypto_init(void)
@@ -116,6 +117,7 @@ static void check_size(int size)
 	assert_int_not_equal(size, 20);
 }
 
+/* The second size is wrong. */
 TEST(helper)
 {
 	check_size(sizes[1]);
@@ -164,6 +166,60 @@ TEST(rows_out_of_order)
 
 	EACH_ROW (i, shuffled)
 		assert_int_equal(shuffled[i], 7);
+}
+
+struct point {
+	int x, y;
+};
+
+enum shape { DOT, LINE = 4, /* closed */ RING };
+
+#define ORIGIN_AND_ONE { { 0, 0 } }, 1
+
+struct drawing {
+	enum shape shape;
+	void (*draw)(int, int);
+	struct point ends[2];
+	int width, height; /* in pixels */
+};
+
+/* All are black. */
+static const struct drawing drawings[] = {
+	/* thin ones */
+	{ DOT, NULL, ORIGIN_AND_ONE, 2 }, /* tiny */
+	{ LINE, NULL, { { 1, 2 }, { .y = 4 } }, .height = 5 },
+};
+
+TEST(named_fields)
+{
+	EACH_ROW (i, drawings)
+		assert_int_equal(i * RING, drawings[i].shape);
+}
+
+TEST(macro_for_two_fields)
+{
+	EACH_ROW (i, drawings)
+		fail();
+}
+
+TEST(type_in_a_header)
+{
+	static const struct declared rows[] = { { "n", NULL, 1, NULL } };
+
+	EACH_ROW (i, rows)
+		fail();
+}
+
+TEST(enum_constant)
+{
+	enum shape shape = DOT;
+
+	assert_int_equal(shape, RING);
+}
+
+TEST(raw_bytes)
+{
+	fail_msg("%s", "a\xed\xa0");
 }
 
 TEST(passes_and_evaluates_once)

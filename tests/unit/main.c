@@ -94,6 +94,7 @@ static void explain_signal(int number)
 	alarm(10);
 	explain_callers("", 0);
 	explain_rows();
+	explain_steps();
 	alarm(0);
 	sigaction(number, number == SIGSEGV ? &cmocka_on_segv : &fatal, NULL);
 	raise(number);

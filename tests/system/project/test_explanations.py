@@ -11,7 +11,10 @@ from build_helpers import CC, ROOT, built_once, once
 pytestmark = once
 
 SOURCES = ["tests/unit/failing.c", "tests/unit/main.c", "tests/unit/explain.c",
-           "tests/unit/explain_place.c", "src/base/err.c"]
+           "tests/unit/explain_place.c", "tests/unit/explain_rows.c",
+           "tests/unit/explain_values.c", "tests/unit/source_names.c",
+           "tests/unit/source_text.c", "src/base/err.c"]
+STEP = re.compile(r"(?m)^ +\d* \| (.*)")
 EXPLANATIONS = {
     "negative": ["expected balance == 40 + 2",
                  "balance = -3 (unsigned: 18446744073709551613)", "40 + 2 = 42"],
@@ -31,14 +34,30 @@ EXPLANATIONS = {
               'others = ..."' + r"\x00" * 24 + r'\xc8"',
               "first difference at offset 4999 of 5000: 0 != 200"],
     "helper": ["expected size != 20", "size = 20", "called from check_size(sizes[1])"],
-    "nested_rows": ["too big", "in sizes[2], 30",
-                    'in animals[1] "dog", /* barks */ { "dog", /* if all is well */ 4 }'],
-    "crash_in_a_row": ["called from raise(SIGSEGV)",
-                       r'in animals[0], { "bird, \"}\"", 2 }, /* flies */', "own teardown"],
+    "nested_rows": ["too big", "in sizes[2],", "30", 'in animals[1] "dog",', '.name = "dog"',
+                    "/* if all is well */ .legs = 4", "nearest comment above: /* barks */"],
+    "crash_in_a_row": ["called from raise(SIGSEGV)", "in animals[0],",
+                       r'.name = "bird, \"}\""', ".legs = 2", "behind the row: /* flies */",
+                       "own teardown"],
     "after_the_rows": ["failed"],
     "rows_out_of_order": ["expected shuffled[i] == 7", "shuffled[i] = 8", "in shuffled[0],"],
+    "named_fields": ["expected i * RING == drawings[i].shape", "i * RING = 5 (RING)",
+                     "drawings[i].shape = 4 (LINE)", "in drawings[1],", ".shape = LINE",
+                     ".draw = NULL", ".ends = { { .x = 1, .y = 2 }, { .y = 4 } }",
+                     ".height = 5 /* in pixels */", "nearest comment above: /* thin ones */",
+                     "about the table: /* All are black. */"],
+    "macro_for_two_fields": ["failed", "in drawings[0],", ".shape = DOT", ".draw = NULL",
+                             "ORIGIN_AND_ONE", "2", "behind the row: /* tiny */",
+                             "nearest comment above: /* thin ones */",
+                             "about the table: /* All are black. */"],
+    "type_in_a_header": ["failed", "in rows[0],", '.name = "n" /* NULL for an anonymous member */',
+                         '.body = NULL /* what follows the "{" of its struct type, or NULL */',
+                         ".dimensions = 1 /* 0 unless it is an array */",
+                         ".comment = NULL /* the one behind it, or NULL */"],
+    "enum_constant": ["expected shape == RING", "shape = 0 (DOT)"],
+    "raw_bytes": [r"a\xed\xa0"],
     "passes_and_evaluates_once": [],
-    "abort_in_a_row": ["called from abort()", "in sizes[2], 30"],
+    "abort_in_a_row": ["called from abort()", "in sizes[2],", "30"],
 }
 
 
@@ -54,10 +73,14 @@ def run(*arguments, cwd=ROOT):
 
 
 def explanation(output, name):
-    """Returns what one test has printed before cmocka's verdict, without files and lines."""
+    """Returns what one test has printed before cmocka's verdict, without places and steps."""
     text = re.search(rf"(?ms)^\[ RUN +\] {name}\n(.*?)(^\[|\Z)", output)[1]
-    return [re.sub(r"tests/unit/failing.c:\d+(: )?", "", line).strip()
-            for line in text.splitlines()]
+    return [re.sub(r"tests/unit/failing.c:\d+(: | \(rows passed.*)?", "", line).strip()
+            for line in text.splitlines() if not STEP.match(line)]
+
+
+def steps(output):
+    return [step.strip() for step in STEP.findall(output)]
 
 
 @pytest.mark.parametrize("name", EXPLANATIONS)
@@ -66,13 +89,28 @@ def test_a_failure_shows_expressions_values_callers_and_rows(name):
     assert explanation(run().stdout, name) == EXPLANATIONS[name]
 
 
+def test_a_failure_quotes_the_test_with_its_comment_and_its_helper():
+    assert steps(run("--only", "helper").stdout) == [
+        "/* The second size is wrong. */", "TEST(helper)", "{", "check_size(sizes[1]);",
+        "... which leads to:",
+        "static void check_size(int size)", "{", "assert_int_not_equal(size, 20);"]
+
+
+def test_only_the_first_three_failures_are_quoted():
+    assert sum(step.startswith("TEST(") for step in steps(run().stdout)) == 3
+
+
+def test_a_table_says_how_many_rows_were_not_tried():
+    assert "(rows passed: 0, not tried: 2)" in run("--only", "crash_in_a_row").stdout
+
+
 def test_an_error_code_is_shown_in_words():
     assert "(no route from this host)" in run("--only", "error_code").stdout
 
 
 def test_a_row_is_shown_with_the_line_that_defines_it():
     line = int(re.search(r'"dog", tests/unit/failing.c:(\d+)', run().stdout)[1])
-    assert "barks" in (ROOT / SOURCES[0]).read_text().splitlines()[line - 1]
+    assert '{ "dog",' in (ROOT / SOURCES[0]).read_text().splitlines()[line - 1]
 
 
 def test_a_row_is_named_without_the_source_too(tmp_path):
