@@ -2,6 +2,8 @@
 
 #include "sim/sim.h"
 
+#include <stdlib.h>
+
 #define UNLINK_MS 25000 /* neighbors have dropped an offline shop by then */
 #define MISSED_MS 20000
 #define ALARM_MS 5000
@@ -81,27 +83,30 @@ static enum source best_source(struct sim *s, uint32_t peer, uint32_t number)
 }
 
 /* Adds a second to each message that the peer could fetch over a fast path.
- * R10 fetches the oldest first, so one that only the slow server holds may
- * delay all later ones. */
+ * R10 fetches a run's oldest first, so one that only the slow server holds may
+ * delay all later ones of its publisher. */
 static void count_offers(struct sim *s, uint32_t peer)
 {
 	struct peer *p = &s->peers.v[peer];
+	bool *is_delayed; /* for each publisher */
 
 	if (p->state != PEER_RUNS)
 		return;
+	is_delayed = sim_alloc(s->peers.n, sizeof *is_delayed);
 	if (p->offered_s == NULL)
 		p->offered_s = sim_alloc(s->traffic.max, sizeof *p->offered_s);
 	for (uint32_t i = 0; i < s->traffic.n; i++) {
+		uint32_t origin = s->traffic.v[i].origin;
 		enum source source;
 
-		if (traffic_has(p->got, i))
+		if (is_delayed[origin] || traffic_has(p->got, i))
 			continue;
 		source = best_source(s, peer, i);
-		if (source == SLOW_PATH)
-			return;
+		is_delayed[origin] = source == SLOW_PATH;
 		if (source == FAST_PATH)
 			p->offered_s[i]++;
 	}
+	free(is_delayed);
 }
 
 void shops_check_loss(struct sim *s, uint32_t peer, uint32_t number)

@@ -19,6 +19,7 @@ void shops_begin(struct sim *s);
 void shops_tick(struct sim *s);
 /* Call it when the peer reports the message as lost. With MBITS:source, the run
  * fails if there was time to fetch the message from a fast neighbor (R10).
+ * Time behind an earlier message that only the slow server holds is left out.
  * Without such a neighbor, the stores can evict faster than a shop fetches. */
 void shops_check_loss(struct sim *s, uint32_t peer, uint32_t number);
 
