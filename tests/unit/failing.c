@@ -242,6 +242,31 @@ TEST(passes_and_evaluates_once)
 	assert_ptr_equal(at, text + 5);
 }
 
+/* Each assertion can fail, and on each side if it has two. */
+#define MUST_FAIL(name, assertion) \
+	TEST(must_fail_##name)     \
+	{                          \
+		assertion;         \
+	}                          \
+	_Static_assert(1, "takes a semicolon")
+
+MUST_FAIL(truth, assert_true(sizes[0] == 0));
+MUST_FAIL(other_pointer, assert_ptr_equal(sizes, sizes + 1));
+MUST_FAIL(same_pointer, assert_ptr_not_equal(sizes, &sizes[0]));
+MUST_FAIL(same_string, assert_string_not_equal(animals[2].name, "ant"));
+MUST_FAIL(same_bytes, assert_memory_not_equal(animals[2].name, "any", 2));
+MUST_FAIL(unwanted_part, assert_not_contains(animals[2].name, "nt"));
+MUST_FAIL(above_a_range, assert_in_range(sizes[1], 10, 19));
+MUST_FAIL(above_a_range_around_0, assert_in_range(2, -1, 1));
+MUST_FAIL(below_a_range_around_0, assert_in_range(-2, -1, 1));
+MUST_FAIL(real_too_large, assert_float_equal(0.75, 0.5, 0.1));
+MUST_FAIL(less, assert_compare(sizes[0], <, 10));
+MUST_FAIL(at_most, assert_compare(sizes[0], <=, 9));
+MUST_FAIL(greater, assert_compare(sizes[0], >, 10));
+MUST_FAIL(at_least, assert_compare(sizes[0], >=, 11));
+MUST_FAIL(equal, assert_compare(sizes[0], ==, 11));
+MUST_FAIL(unequal, assert_compare(sizes[0], !=, 10));
+
 /* The last test, because it ends the program. */
 TEST(abort_in_a_row)
 {

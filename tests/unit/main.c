@@ -121,6 +121,10 @@ int main(int argc, char **argv)
 		run[i].setup_func = set_up;
 		run[i].teardown_func = tear_down;
 	}
+	/* `started` counts on cmocka to run each test; version 2 has filters.
+	 */
+	(void)unsetenv("CMOCKA_TEST_FILTER");
+	(void)unsetenv("CMOCKA_SKIP_FILTER");
 	/* The checks of modes differ in a pod. */
 	if (unsetenv("KUBERNETES_SERVICE_HOST") != 0 || crypto_init() != ERR_OK)
 		return 1;

@@ -93,8 +93,8 @@ def within(seconds):
 
 def holds(condition, seconds, what=""):
     """Asserts that condition() stays true for that long."""
-    deadline = time.monotonic() + seconds
     watched = Watched(condition)
+    deadline = time.monotonic() + seconds
     while watched.poll():
         time.sleep(0.05)
         if time.monotonic() >= deadline:

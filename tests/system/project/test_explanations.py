@@ -89,6 +89,11 @@ def test_a_failure_shows_expressions_values_callers_and_rows(name):
     assert explanation(run().stdout, name) == EXPLANATIONS[name]
 
 
+def test_each_assertion_can_fail():
+    names = re.findall(r"(?m)^MUST_FAIL\((\w+)", (ROOT / SOURCES[0]).read_text())
+    assert names and re.findall(r"\[ +FAILED +\] must_fail_(\w+)", run().stdout) == names
+
+
 def test_a_failure_quotes_the_test_with_its_comment_and_its_helper():
     assert steps(run("--only", "helper").stdout) == [
         "/* The second size is wrong. */", "TEST(helper)", "{", "check_size(sizes[1]);",

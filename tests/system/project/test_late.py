@@ -3,18 +3,30 @@ machine cannot break."""
 
 import contextlib
 import os
+import subprocess
 import sys
 import time
 
 import client
 import pytest
-from build_helpers import ROOT
+from build_helpers import CC, ROOT
 from journal_host import JournalHost
 from late import SWITCH, is_linked
 from local_host import listens
 from net import BIN, holds, wait_until
 
 pytestmark = pytest.mark.skipif(not is_linked(SWITCH), reason="needs `make INVARIANTS=yes`")
+# Calls each sync, and prints the delays instead of sleeping.
+SYNCS = r"""#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+void spawn_run(void) {}
+int nanosleep(const struct timespec *t, struct timespec *left)
+{
+    return printf("%ld\n", (long)t->tv_nsec / 1000000) < 0;
+}
+int main(void) { return fsync(-1) + fdatasync(-1) + syncfs(-1) != -3; }
+"""
 LATE = {SWITCH: "yes"}
 SAMPLE = """import os, pytest
 def test_switch(): assert os.environ["SPTEST_LATE"]
@@ -30,6 +42,17 @@ def seconds(action, times=1):
     for _ in range(times):
         action()
     return time.monotonic() - began
+
+
+@pytest.mark.parametrize("switch, count", [("yes", 3), ("", 0)])
+def test_each_kind_of_sync_is_late_but_only_with_the_switch(tmp_path, switch, count):
+    (tmp_path / "syncs.c").write_text(SYNCS)
+    subprocess.run([*CC, "-D_GNU_SOURCE", "-Isrc", "-Itests", "-o", tmp_path / "syncs",
+                    tmp_path / "syncs.c", "tests/late/late.c", "-pthread", "-ldl",
+                    "-Wl,--wrap=pthread_create,--wrap=pthread_sigmask,--wrap=spawn_run"],
+                   cwd=ROOT, check=True)
+    delays = subprocess.check_output([tmp_path / "syncs"], env={SWITCH: switch}).split()
+    assert [120 <= int(ms) <= 200 for ms in delays] == [True] * count
 
 
 def test_threads_start_late(net):
@@ -78,9 +101,9 @@ def test_a_daemon_stays_at_a_hold_point_until_the_block_ends(net):
         pass
 
 
-def run_sample(net, programs):
+def run_sample(net, programs, *options):
     (net.directory / "test_sample.py").write_text(SAMPLE)
-    return net.run(sys.executable, "-m", "pytest", "-p", "late", "--late", "-rsE",
+    return net.run(sys.executable, "-m", "pytest", "-p", "late", *options, "-rfsE",
                    "--basetemp=scratch", "test_sample.py",
                    env={"PYTHONPATH": os.pathsep.join(map(str, ROOT.glob("tests/support/*"))),
                         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "SEEDPEER_BIN": str(programs),
@@ -88,12 +111,16 @@ def run_sample(net, programs):
 
 
 def test_the_option_sets_the_switch_and_skips_timed_tests(net):
-    printed = run_sample(net, BIN).stdout.decode()
+    printed = run_sample(net, BIN, "--late").stdout.decode()
     assert "timed: it has a stopwatch" in printed and "needs reason=" in printed
     assert "1 passed, 1 skipped" in printed and "1 error" in printed
 
 
+def test_without_the_option_a_timed_test_runs(net):
+    assert b"FAILED test_sample.py::test_timed" in run_sample(net, BIN).stdout
+
+
 def test_the_option_refuses_programs_without_the_delays(net):
     (net.directory / "peer").write_text("a plain build")
-    done = run_sample(net, net.directory)
+    done = run_sample(net, net.directory, "--late")
     assert done.returncode == pytest.ExitCode.USAGE_ERROR and b"INVARIANTS=yes" in done.stderr

@@ -36,9 +36,13 @@ static const struct member_record *member(uint16_t port, uint64_t incarnation,
 
 static void finish(const char *expected)
 {
+	char found[sizeof events];
+
 	member_view_free(&view);
-	assert_string_equal(events, expected);
-	events[0] = '\0';
+	memcpy(found, events, sizeof found);
+	events[0] =
+		'\0'; /* first, so that a failure leaves the next test clean */
+	assert_string_equal(found, expected);
 }
 
 TEST(only_differences_are_emitted)
