@@ -1,5 +1,6 @@
 """C programs and the Python module of a release run with today's library."""
 
+import re
 import shutil
 import sys
 
@@ -7,6 +8,10 @@ import pytest
 from journal_host import single
 from net import BIN
 from releases import since
+
+# A release's scene `talk` frees one handle before the other has flushed its message. The
+# acknowledgement usually arrives with the first handle's Bye, but nothing waits for it.
+UNFLUSHED = re.compile(rb"seedpeer: last flush: 1 message is unconfirmed .*: no neighbor.*\n")
 
 
 @pytest.fixture
@@ -26,7 +31,8 @@ def run_scene(net, mixed, scene):
     program = mixed / "tests/calls"
     assert str(mixed) in net.run("ldd", program).stdout.decode()
     done = net.run(program, scene, timeout=90)
-    assert (done.returncode, done.stderr.decode()) == (0, "")
+    assert done.returncode == 0, done.stderr
+    assert done.stderr == b"" or (scene == "talk" and UNFLUSHED.fullmatch(done.stderr))
 
 
 @since("0.2.0")

@@ -68,6 +68,7 @@ static void talk(void)
 	FAILS(seedpeer_ask(a, "dance", &json), EINVAL,
 	      "unknown command: dance");
 	OK(seedpeer_ask(a, "status", &json));
+	OK(seedpeer_flush(b, -1)); /* only a can acknowledge b's message */
 	seedpeer_free(a);
 	seedpeer_free(b);
 	CHECK(*e->origin != '\0' && strstr(json, e->origin) != NULL);

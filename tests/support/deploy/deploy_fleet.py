@@ -9,12 +9,13 @@ import json
 import subprocess
 
 from journal_host import JournalHost
+from late import stretch
 from machine_helpers import gather, machine, rows, switch_off
 from net import BIN, SLOW, wait_until
 
 DEPLOY = str(BIN / "deploy")
 # Seconds for timers that must expire, but only after the rest has had its time on a busy machine.
-SHORT_WAIT = max(5, 3 * SLOW)
+SHORT_WAIT = max(5, 3 * SLOW) * stretch()
 SHORT_TIMEOUT = 5  # of a target, whose steps no sanitizer slows
 
 

@@ -1,6 +1,12 @@
-"""Commands that run until their --wait is over."""
+"""Deadlines that depend on progress, and commands that run until their --wait is over."""
 
 from net import ms, wait_until
+
+
+def wait_for_count(count, total):
+    """Waits until count() reaches the total. The deadline counts time without progress."""
+    while (done := count()) < total:
+        wait_until(lambda: count() > done, what=f"progress toward {total}")
 
 
 def run_into_deadline(run, had_time):

@@ -18,6 +18,7 @@ from types import SimpleNamespace
 import pytest
 
 import build_helpers
+import late
 import net as daemons
 from build_helpers import CC, built_once
 
@@ -63,7 +64,7 @@ def guard(request):
     """No test hangs: after two minutes (ten for a long one) it fails where it stands."""
     seconds = 600 if request.node.get_closest_marker("slow") else 120
     with alarm_fails_the_test():
-        signal.alarm(int(seconds * daemons.SLOW))
+        signal.alarm(int(seconds * daemons.SLOW * late.stretch()))
         yield
         signal.alarm(0)
 

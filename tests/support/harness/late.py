@@ -12,6 +12,11 @@ SWITCH = "SPTEST_LATE"
 REMEDY = f"build {PEER} with `make INVARIANTS=yes`"
 
 
+def stretch():
+    """The factor for a limit on a whole series of steps: late programs need longer for those."""
+    return 3 if os.environ.get(SWITCH) else 1
+
+
 @functools.cache
 def is_linked(text):
     return text.encode() + b"\0" in Path(PEER).read_bytes()

@@ -40,6 +40,7 @@ from answering_router import AnsweringRouter
 from bad_days_fleet import warnings
 from deploy_operator import finish
 from hosts import ROUTER
+from late import stretch
 from name_server import SILENT, NameServer
 from net import BIN, PEER, SLOW, wait_until, within
 from old_messages import fill_stores
@@ -603,7 +604,8 @@ class FullStores(Day, name="full_stores"):
         burst = [str(i) for i in range(self.messages // 3)]
         self.allow(len(burst) * 2 * RECORD_BYTES, MESSAGE_COPIES)
         self.succeed(self.alpha, "--send", "--topic", "burst", *burst)
-        self.wait(lambda: set(burst) <= set(self.edge.file("messages").split()), "edge's hook")
+        self.wait(lambda: set(burst) <= set(self.edge.file("messages").split()), "edge's hook",
+                  seconds=STEP_SECONDS * stretch())
         self.succeed(self.edge, "--receive", "--topic", "burst", f"--count={len(burst)}")
 
 

@@ -53,7 +53,7 @@ def test_a_machine_that_goes_off_once_another_has_the_release_is_not_absent(net)
     fleet = OperatedFleet(net, "a", "b", "c")
     a, b, _ = fleet.hosts
     with frozen(b):
-        with fleet.held_at(a, "2", "--batch=2", "--wait", 8 * SLOW) as push:
+        with fleet.held_at(a, "2", "--batch=2", "--wait", SHORT_WAIT + 3 * SLOW) as push:
             switch_off(net, b)
             holds(push.running, 3)
         finish(push).expect("1 applied no-answer applied")

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import client
 import pytest
+from deadlines import wait_for_count
 from net import PEER, SLOW, ms, wait_until
 from procfs import children, has_ended
 from timers import SlowClock
@@ -168,7 +169,7 @@ def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, s
 
     def seqs(name):
         return [int(seq) for seq in (net.directory / name).read_text().split()]
-    wait_until(lambda: len(seqs("ran") + seqs("lost")) >= 340, what="each was run or reported")
+    wait_for_count(lambda: len(seqs("ran") + seqs("lost")), 340)
     assert sorted(seqs("ran") + seqs("lost")) == list(range(1, 341))
     assert slow.status()["hooks_dropped"] == len(seqs("lost")) <= 340 - 16 * 2**20 // 64000
     assert bool(seqs("lost")) == evicts

@@ -38,8 +38,8 @@ def calls(office):
 
 
 def post(shop, lines, *options):
-    done = shop.run("post", "readings", "--machine=office", *options, input=as_input(lines),
-                    env=shop.env)
+    done = shop.run("post", "readings", "--machine=office", "--wait=60", *options,
+                    input=as_input(lines), env=shop.env)
     assert done.returncode == 0, done.stderr
 
 

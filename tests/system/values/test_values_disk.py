@@ -362,7 +362,8 @@ def test_a_single_machine_that_has_filled_its_disk_can_still_delete(net, step):
     for count in itertools.count():
         done = host.run("--put", "--json", "--wait", str(3 * SLOW),
                         input=as_import(some(f"k{count}", step, 60000)))
-        if b"disk is full" in done.stderr:
+        # The write that fills the disk may be unconfirmed instead of refused.
+        if b"disk is full" in done.stderr and b"unconfirmed" not in done.stderr:
             break
     assert done.returncode == 69 and b"not written" in done.stderr
     wait_until(lambda: len(host.runs()) >= host.status()["values"], 30, "the hook has run")

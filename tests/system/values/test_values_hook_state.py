@@ -4,7 +4,7 @@ import json
 from functools import partial
 
 import pytest
-from deadlines import run_into_deadline
+from deadlines import run_into_deadline, wait_for_count
 from net import passed, wait_until
 from rollout_helpers import hold
 from value_host import WITH_HOOK, pair, single
@@ -80,6 +80,7 @@ def test_marks_that_need_several_commits_are_all_saved(net):
     (host.directory / "held.sh").write_text(
         "while [ -e hold ]; do sleep 0.02; done; echo $SEEDPEER_VALUE_KEY >>runs")
     host.put(keys)
+    wait_for_count(lambda: len(host.runs()), len(keys))
     host.wait_status(hooks_run=len(keys), values_waiting=0)
     host.restart()
     host.wait_status(hooks_run=0, values_waiting=0)
@@ -94,7 +95,9 @@ def test_marks_that_need_several_commits_are_all_saved(net):
         assert wait_until(rerun) == {"keys": len(keys)}
         host.lose_power()
     release()
-    host.up().wait_status(values_waiting=0)
+    host.up()
+    wait_for_count(lambda: len(host.runs()), 2 * len(keys))
+    host.wait_status(values_waiting=0)
     assert sorted(host.runs()) == sorted([*keys, *keys])
 
 
