@@ -36,11 +36,13 @@ bool __wrap_spool_open(struct spool *s)
 }
 
 /* A failed or repeated call leaves the end of the queue in place. A new call
- * moves it, has its key remembered, and records a pending gap in its posts. */
+ * moves it, has its key remembered, and records a pending gap in its posts.
+ * Only a bulk can leave a new gap, and it adds exactly the posts counted. */
 bool __wrap_spool_add(struct spool *s, struct posting p)
 {
 	long long last = s->at.last.mark.seq;
 	size_t key_count = s->key_count;
+	struct post_lines bulk = { 0 };
 	bool is_repeat = spool_has_key(s, p.key);
 	bool ok = check_spool(s, __real_spool_add(s, p));
 
@@ -48,7 +50,12 @@ bool __wrap_spool_add(struct spool *s, struct posting p)
 		INVARIANT(s->at.last.mark.seq == last);
 		return ok;
 	}
-	INVARIANT(s->at.last.mark.seq > last && !s->has_gap);
+	INVARIANT(s->at.last.mark.seq > last);
+	if (p.is_bulk)
+		bulk = post_lines_count(p.data);
+	INVARIANT(!s->has_gap || bulk.skipped > 0);
+	INVARIANT(!p.is_bulk ||
+		  s->at.last.mark.seq == last + (long long)bulk.posts);
 	INVARIANT(s->at.noted >= s->at.handled.mark.seq);
 	INVARIANT(p.key == 0 ||
 		  (s->key_count > key_count && spool_has_key(s, p.key)));

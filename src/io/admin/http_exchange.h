@@ -22,6 +22,10 @@ struct http_exchange {
 	struct http_request request;
 	struct http_answer answer;
 	struct buf upload;
+	/* What the body counts toward HTTP_BULKS_MAX. It still counts after a
+	 * task has taken it over. */
+	size_t bulk_bytes;
+	int64_t piece_us;       /* When the last piece of the body arrived. */
 	bool keep_alive_wanted; /* The client wants keep-alive. */
 	/* The connection stays open after the answer, and counts in
 	 * kept->count. */
@@ -47,6 +51,11 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
  * but not stored. */
 void http_exchange_append_body(struct http_exchange *x, const char *piece,
 			       size_t n);
+/* Frees the body, and ignores its further pieces. */
+void http_exchange_discard_body(struct http_exchange *x);
+/* Returns whether the headers announce a bulk that is too large, and that is to
+ * be refused unread. If so, the announced size becomes the body's size. */
+bool http_exchange_skip_body(struct http_exchange *x);
 /* Routes the complete request, and queues its answer. If a task is to complete
  * the answer later, suspends the connection instead. */
 enum MHD_Result http_exchange_answer(struct http_exchange *x);

@@ -64,6 +64,30 @@ struct http_server {
 	struct client *clients[CLIENTS_MAX];
 };
 
+/* Keeps HTTP_BULKS_MAX after the body of `grown` has grown. Of the bulks that
+ * are still arriving, it discards those that have paused longest, so that
+ * stalled clients keep nobody out. */
+static void limit_bulks(struct http_server *s, struct http_exchange *grown)
+{
+	while (grown->bulk_bytes > 0) {
+		struct http_exchange *slowest = grown;
+		size_t bytes = 0;
+
+		for (size_t i = 0; i < s->count; i++) {
+			struct http_exchange *x = &s->clients[i]->exchange;
+
+			bytes += x->bulk_bytes;
+			if (x->bulk_bytes > 0 && x->answer.task == NULL &&
+			    x->piece_us < slowest->piece_us)
+				slowest = x;
+		}
+		grown->request.crowded = bytes > HTTP_BULKS_MAX / 2;
+		if (bytes <= HTTP_BULKS_MAX)
+			return;
+		http_exchange_discard_body(slowest);
+	}
+}
+
 static enum MHD_Result answer_request(struct http_server *s, struct client *c)
 {
 	struct epoll_event hang_up = { EPOLLRDHUP | EPOLLET, { .ptr = c } };
@@ -101,8 +125,8 @@ static void *on_raw_uri(void *ctx, const char *target,
 }
 
 /* libmicrohttpd calls this for the headers, for each piece of the body, and at
- * the end of the request. Even a refusal is sent only at the end, because a
- * client that is still sending might not see it. */
+ * the end of the request. As a rule, even a refusal is sent only at the end,
+ * because a client that is still sending might not see it. */
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 				  const char *path, const char *method,
 				  const char *version, const char *piece,
@@ -116,13 +140,16 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	if (*state == NULL && c->exchange.keep_alive)
 		mhd.set_connection_option(
 			connection, MHD_CONNECTION_OPTION_TIMEOUT, IDLE_S);
-	if (*state == NULL)
+	if (*state == NULL) {
+		*state = c;
 		http_exchange_begin(&c->exchange, method, path);
-	else if (*piece_size > 0)
-		http_exchange_append_body(&c->exchange, piece, *piece_size);
-	else
+		if (!http_exchange_skip_body(&c->exchange))
+			return MHD_YES;
+	}
+	if (*piece_size == 0)
 		return answer_request(ctx, c);
-	*state = c;
+	http_exchange_append_body(&c->exchange, piece, *piece_size);
+	limit_bulks(ctx, &c->exchange);
 	*piece_size = 0;
 	return MHD_YES;
 }
