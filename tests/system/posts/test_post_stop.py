@@ -1,0 +1,69 @@
+"""A stop signal reaches `post` or `send` while the writer of its pipe waits for the daemon."""
+
+import select
+import signal
+
+import pytest
+from journal_host import bulk
+from machine_helpers import as_input
+from net import passed, wait_until
+from posting_shop import PostingShop
+
+POST = ["post", "log", "--machine=office"]
+BATCH = bulk(240, 1000)  # more than a call and a pipe hold together
+
+
+@pytest.fixture
+def shop(net):
+    return PostingShop(net).open_office()
+
+
+def signal_when_blocked(shop, command, writer):
+    """Starts the writer, and sends SIGTERM to the command once their pipe is full."""
+    with command.popen.stdin as pipe:
+        shop.start(writer, "writer", stdout=pipe, expect=None)
+        wait_until(lambda: command.can_stop() and not select.select([], [pipe], [], 0)[1])
+    command.send_signal(signal.SIGTERM)
+
+
+def test_a_signal_during_a_wait_for_the_daemon_loses_no_line(shop):
+    (shop.directory / "batch").write_bytes(as_input(BATCH))
+    shop.down()
+    post = shop.pipeline(*POST)
+    signal_when_blocked(shop, post, ["cat", "batch"])
+    wait_until(passed(2))
+    shop.up()
+    assert post.wait(30) == 0
+    assert shop.arrived() == BATCH
+
+
+def test_a_wait_for_the_daemon_after_a_signal_loses_no_line(shop):
+    (shop.directory / "batch").write_bytes(as_input(BATCH))
+    post = shop.pipeline(*POST)
+    wait_until(post.can_stop)
+    for process in post, shop.process:
+        process.send_signal(signal.SIGSTOP)
+    signal_when_blocked(shop, post, ["cat", "batch"])
+    post.send_signal(signal.SIGCONT)
+    wait_until(passed(2))
+    shop.process.send_signal(signal.SIGCONT)
+    assert post.wait(30) == 0
+    assert shop.arrived() == BATCH
+
+
+def test_an_endless_writer_does_not_prevent_the_stop(shop):
+    post = shop.pipeline(*POST)
+    signal_when_blocked(shop, post, ["yes", "x" * 999])
+    assert post.wait() == 0
+
+
+def test_send_reports_the_lines_that_a_frozen_daemon_kept_it_from_reading(shop):
+    (shop.directory / "batch").write_bytes(as_input(bulk(40000, 1000)))
+    send = shop.pipeline("send", expect=None)
+    send.say("first\n")
+    shop.wait_status(store_messages=1)
+    shop.process.send_signal(signal.SIGSTOP)
+    signal_when_blocked(shop, send, ["cat", "batch"])
+    status = send.wait(60)
+    shop.process.send_signal(signal.SIGCONT)
+    assert status != 0 and "not published" in send.err()

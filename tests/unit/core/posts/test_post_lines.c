@@ -1,0 +1,80 @@
+/* The splitting of a bulk, and the record of its refusals. */
+#include "core/posts/post_lines.h"
+
+#include "core/posts/post_plan.h"
+#include "test.h"
+
+static struct post_lines count_exact_copy(const char *text, size_t n)
+{
+	uint8_t *copy = exact_copy(text, n);
+	struct post_lines count = post_lines_count((struct bytes){ copy, n });
+
+	free(copy);
+	return count;
+}
+
+TEST(only_a_newline_ends_a_line_and_empty_lines_do_not_count)
+{
+	static const struct {
+		const char *text;
+		size_t posts, bytes;
+	} rows[] = {
+		{ "", 0, 0 },          { "\n\n", 0, 0 },
+		{ "a", 1, 1 },         { "a\n", 1, 1 },
+		{ "\na\n\nbc", 2, 3 }, { "a\r\n\r\nb\rc", 3, 6 },
+	};
+
+	EACH_ROW (i, rows) {
+		struct post_lines count =
+			count_exact_copy(rows[i].text, strlen(rows[i].text));
+
+		assert_int_equal(count.posts, rows[i].posts);
+		assert_int_equal(count.bytes, rows[i].bytes);
+		assert_int_equal(count.skipped, 0);
+	}
+}
+
+TEST(a_line_is_skipped_from_one_byte_over_a_post)
+{
+	static char text[2 * (POST_DATA_MAX + 1)];
+	struct post_lines count;
+
+	text[POST_DATA_MAX] = '\n';
+	count = count_exact_copy(text, sizeof text);
+	assert_int_equal(count.posts, 1);
+	assert_int_equal(count.bytes, POST_DATA_MAX);
+	assert_int_equal(count.skipped, 1);
+}
+
+TEST(counting_stops_one_line_beyond_the_limit)
+{
+	static char text[2 * (POST_BULK_LINES_MAX + 2)];
+
+	for (size_t i = 0; i < sizeof text; i++)
+		text[i] = i % 2 == 0 ? 'x' : '\n';
+	assert_int_equal(count_exact_copy(text, sizeof text - 4).posts,
+			 POST_BULK_LINES_MAX);
+	assert_int_equal(count_exact_copy(text, sizeof text).posts,
+			 POST_BULK_LINES_MAX + 1);
+}
+
+static int count_logged(struct post_refusals *r, int64_t now_ms)
+{
+	int logged = 0;
+
+	for (int i = 0; i < 100; i++)
+		logged += post_count_refusals(r, 2, now_ms);
+	return logged;
+}
+
+TEST(all_refusals_are_counted_but_the_log_gets_few)
+{
+	struct post_refusals r = { 0 };
+
+	assert_int_equal(count_logged(&r, 1000), 6);
+	assert_int_equal(count_logged(&r, 10999), 0);
+	assert_int_equal(r.until_ms, 10999 + 24 * 3600 * 1000);
+	assert_int_equal(count_logged(&r, 11000), 1);
+	assert_int_equal(count_logged(&r, 3600000), 6);
+	assert_int_equal(r.count, 800);
+}
