@@ -7,6 +7,7 @@
 #   senders     500 kills and 50 power losses around numbered messages
 #   sales       the manual's till and office under faults; 30 shops return (MINUTES=10)
 #   posts       200 kills and 30 power cuts, also in distant backlogs (SEED=N); 100 machines return; needs root
+#   shippers    rsyslog and Prometheus 3 post across a stopped daemon and a cut line; large bodies
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   folders     200 changes of a folder, with kills and power cuts (SEED=N); needs root
@@ -48,7 +49,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days lines distance years memory late released pip asan tsan torture storm faults fuzzing
-	senders sales posts values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
+	senders sales posts shippers values files folders disks queries machines rollouts deploy commands exclusion routers http web-servers networks figures coverage systemd podman platforms fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -98,6 +99,13 @@ posts() {
 	stage 'posts under faults' processes gcc tests/soak/soak_posts.py -n 2
 	stage 'a fleet returns with posts' with_hosts processes gcc tests/soak/soak_posts_scale.py
 	stage 'posts into databases' processes gcc tests/soak/soak_databases.py
+}
+
+shippers() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'rsyslog and Prometheus' unpack_shippers
+	stage 'real shippers, and large bodies' with_hosts \
+		processes gcc tests/soak/soak_shippers.py -rfEsP
 }
 
 values() {
