@@ -53,6 +53,7 @@ def start_prometheus(host, config, *options):
 
 
 def open_office(office):
+    """Sets the handlers, and returns the Prometheus behind them."""
     office.down()
     (office.directory / "to-url").symlink_to(RECIPES / "to-url")
     for line in (block("ini", "post/logs") + block("ini", "post/samples")).splitlines():
@@ -60,8 +61,8 @@ def open_office(office):
         if value:
             office.configure({f"queries.{key}": value})
     office.up()
-    start_prometheus(office, block("yaml", "out_of_order"), "--storage.tsdb.path=tsdb",
-                     "--web.enable-remote-write-receiver")
+    return start_prometheus(office, block("yaml", "out_of_order"), "--storage.tsdb.path=tsdb",
+                            "--web.enable-remote-write-receiver")
 
 
 def start_rsyslog(shop):
@@ -104,7 +105,7 @@ def test_every_record_arrives_once(net, report):
 
     logged = 0
     with shops(net, 1, 1) as (network, (office, *_), (shop,)):
-        open_office(office)
+        database = open_office(office)
         shop.key_file("token", TOKEN)
         shop.configure({"http.listen": "127.0.0.1:9464", "http.token_file": "token"})
         shop.up()
@@ -135,6 +136,7 @@ def test_every_record_arrives_once(net, report):
         assert stored_lines(office) == list(range(1, logged + 1))
         for values in stored_samples(office):
             assert values[:complete] == list(range(1, complete + 1))
+        assert database.ends() == 0
     report(f"{logged} lines and {complete * SERIES} samples, each once")
 
 

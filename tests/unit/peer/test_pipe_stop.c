@@ -2,17 +2,17 @@
 
 #include "test.h"
 
-TEST(a_call_uses_up_at_most_100_ms_of_the_time_to_flush)
+TEST(a_call_uses_up_at_most_250_ms_of_the_time_to_flush)
 {
 	static const struct {
 		const char *name;
 		int64_t end_ms, now_ms, left_ms;
 	} rows[] = {
 		{ "a usual call", 1500, 1020, 480 },
-		{ "a wait for the daemon", 1500, 9000, 400 },
-		{ "a signal early in the wait", 3750, 9000, 650 },
+		{ "a wait for the daemon", 1500, 9000, 250 },
+		{ "a signal early in the wait", 3750, 9000, 500 },
 		{ "a signal at the end of the wait", 9740, 9000, 740 },
-		{ "the time was nearly over", 1040, 9000, -60 },
+		{ "the time was nearly over", 1040, 9000, -210 },
 	};
 
 	EACH_NAMED_ROW (i, rows) {
