@@ -41,7 +41,8 @@ FETCH = "import sys, urllib.request as u; sys.stdout.buffer.write(u.urlopen(sys.
 def block(language, mark):
     """The page's block with that text, for the paths and names of this test."""
     text, = (text for text in examples(language, "shippers") if mark in text)
-    for theirs, ours in {"TOKEN": TOKEN, "office": "alpha", "/usr/share/seedpeer": "."}.items():
+    for theirs, ours in {"TOKEN": TOKEN, "office": "alpha", "/usr/share/seedpeer": ".",
+                         "/etc/seedpeer": "."}.items():
         text = text.replace(theirs, ours)
     return text
 
@@ -56,7 +57,8 @@ def open_office(office):
     """Sets the handlers, and returns the Prometheus behind them."""
     office.down()
     (office.directory / "to-url").symlink_to(RECIPES / "to-url")
-    for line in (block("ini", "post/logs") + block("ini", "post/samples")).splitlines():
+    (office.directory / "samples.sh").write_text(block("sh", "to-url"))
+    for line in block("ini", "post/logs").splitlines():
         key, _, value = line.replace("/var/log/seedpeer", str(office.directory)).partition(" = ")
         if value:
             office.configure({f"queries.{key}": value})
