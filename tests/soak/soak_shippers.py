@@ -182,4 +182,4 @@ def test_100_stalled_bodies_take_bounded_memory(net, report, sent):
     growth = memory_mb(shop, "VmHWM") - before
     report(f"100 bodies stall after {sent} bytes: the daemon grows by {growth:.0f} MB, "
            f"and queues another in {time.monotonic() - began:.2f} s")
-    assert growth <= 150
+    assert growth <= 60  # 32 MiB of bodies, and the buffers of 100 connections
