@@ -168,6 +168,14 @@ def test_the_time_of_a_body_grows_with_its_size(net, report, line_bytes):
     assert 0 < large[0] <= 12 * small[0]
 
 
+def has_unread_bytes(host):
+    """Whether a connection to the HTTP port has bytes in one of the kernel's queues."""
+    port = f":{int(host.web.rpartition(':')[2]):04X}"
+    rows = map(str.split, procfs.read(host.process.pid, "net/tcp").splitlines()[1:])
+    return any(int(queues.replace(":", ""), 16) for _, own, other, _, queues, *_ in rows
+               if own.endswith(port) or other.endswith(port))
+
+
 @pytest.mark.parametrize("sent", [MIB // 16, 3 * MIB, 16 * MIB - 1])
 def test_100_stalled_bodies_take_bounded_memory(net, report, sent):
     shop, body = PostingShop(net), body_of(16 * MIB, 64)
@@ -175,6 +183,7 @@ def test_100_stalled_bodies_take_bounded_memory(net, report, sent):
     with contextlib.ExitStack() as stack:
         for _ in range(100):
             stack.enter_context(begin_body(shop, len(body), body[:sent]))
+        wait_until(lambda: not has_unread_bytes(shop))  # until then, the bodies still arrive
         assert shop.is_healthy()
         began = time.monotonic()
         with within(3):
