@@ -10,7 +10,7 @@ from net import passed, wait_until
 from posting_shop import PostingShop
 
 POST = ["post", "log", "--machine=office"]
-BATCH = bulk(240, 1000)  # more than a call and a pipe hold together
+BATCH = bulk(170, 1000)  # more than one call and a pipe hold, but less than two calls and a pipe
 
 
 @pytest.fixture
