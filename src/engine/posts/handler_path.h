@@ -1,0 +1,18 @@
+/* Opens the path of a built-in handler, such as file:/PATH.
+ *
+ * The package lets the daemon's group remove files in /var/spool/seedpeer. So
+ * that group can also put a link there, which would lead the daemon's writes
+ * into its own state, logs or key. Below that folder, no link is used. Links
+ * elsewhere are followed, and so are all links if only its owner can write to
+ * the folder. Callable from any thread. */
+#ifndef POSTS_HANDLER_PATH_H
+#define POSTS_HANDLER_PATH_H
+
+/* The reason if the file was renamed or removed while it was being opened. */
+extern const char handler_path_moved[];
+
+/* Opens an absolute path as open() does; a new file gets mode 0640. On failure,
+ * returns -1 and sets *fault to the reason. */
+int handler_path_open(const char *path, int flags, const char **fault);
+
+#endif
