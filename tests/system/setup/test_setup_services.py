@@ -13,7 +13,7 @@ from net import PEER, SEED
 pytestmark = pytest.mark.hosts
 
 UNSHARE = ["unshare", "-mn" if os.geteuid() == 0 else "-rmn"]
-OWN = ("etc", "run", "var/log", "var/lib")
+OWN = ("etc", "run", "var/log", "var/lib", "var/spool")
 PATH = os.environ["PATH"] + ":/usr/sbin:/sbin"
 POSTRM = Path(__file__).parents[3] / "packaging/debian/postrm"
 POSTINST = POSTRM.with_name("postinst")
@@ -41,6 +41,7 @@ class ServiceMachine:
         for directory in (*OWN, "run/systemd/system", "run/started", "run/bin"):
             (self.root / directory).mkdir(parents=True)
         for path, text in {"etc/passwd": "seedpeer:x:0:0::/:/bin/false\n", "etc/hosts": HOSTS,
+                           "etc/group": "seedpeer:x:0:\n",
                            "etc/nsswitch.conf": "passwd: files\nhosts: files\n",
                            "run/bin/systemctl": SYSTEMCTL}.items():
             (self.root / path).write_text(text)
@@ -233,3 +234,43 @@ def test_an_upgrade_stops_no_service_and_resumes_the_move_out_of_private(net):
     for folder in "var/lib", "var/log":
         assert os.listdir(machine.root / folder / "seedpeer") == ["kept"]
         assert not os.listdir(machine.root / folder / "private")
+
+
+def configure_package(machine, *old_version):
+    (machine.root / "run/bin/systemd-sysusers").symlink_to("/bin/true")
+    said = machine.run("sh", "-s", "configure", *old_version, input=POSTINST.read_bytes())
+    (machine.root / "run/bin/systemd-sysusers").unlink()
+    return said
+
+
+def test_the_package_creates_the_spool_once_and_a_purge_leaves_its_files(net):
+    machine = ServiceMachine(net, "m", "10.77.0.1")
+    spool = machine.root / "var/spool/seedpeer"
+    spool.with_suffix(".dpkg-new").mkdir()  # left by an interrupted upgrade
+    configure_package(machine, "0.15.0")
+    assert os.listdir(spool.parent) == ["seedpeer"] and spool.stat().st_mode & 0o7777 == 0o2770
+    spool.chmod(0o700)
+    (machine.root / "etc/passwd").write_text("seedpeer:x:77:0::/:/bin/false\n")
+    configure_package(machine, "0.16.0")
+    assert (spool.stat().st_mode & 0o7777, spool.stat().st_uid) == (0o700, os.getuid())
+    (spool / "readings").touch()
+    assert "/var/spool/seedpeer remains" in machine.run("sh", "-s", "purge",
+                                                        input=POSTRM.read_bytes())
+    (spool / "readings").unlink()
+    assert "/var/spool" not in machine.run("sh", "-s", "purge", input=POSTRM.read_bytes())
+    assert not spool.exists()
+
+
+def test_an_upgrade_leaves_a_link_to_a_spool_that_is_not_mounted(net):
+    machine = ServiceMachine(net, "m", "10.77.0.1")
+    spool = machine.root / "var/spool/seedpeer"
+    spool.symlink_to("/run/disk/posts")
+    assert configure_package(machine, "0.15.0") == ""
+    assert os.listdir(spool.parent) == ["seedpeer"] and spool.is_symlink()
+
+
+def test_an_upgrade_goes_on_if_it_cannot_create_the_spool(net):
+    machine = ServiceMachine(net, "m", "10.77.0.1")
+    (machine.root / "var/spool/seedpeer.dpkg-new").touch()
+    assert "cannot create /var/spool/seedpeer" in configure_package(machine, "0.15.0")
+    assert "daemon-reload" in machine.calls
