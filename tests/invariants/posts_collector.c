@@ -107,6 +107,16 @@ static void check_answer(const struct post_handler *h,
 		INVARIANT(confirmed <= post_batch_count(&v->batch));
 		INVARIANT(confirmed > 0 || v->search.has_moved);
 	}
+	/* Only a folder gets pieces. An answer that asks for more bytes moves
+	 * no mark, and a file that was given up does not count as stored. */
+	if (v->batch.posts.n > 0)
+		INVARIANT(v->batch.has_piece == (v->folder != NULL));
+	if (v->transfer.lacking > 0)
+		INVARIANT(is_ok && !v->is_next &&
+			  v->mark.seq < v->batch.last.seq);
+	INVARIANT(!v->transfer.continues || v->transfer.lacking > 0);
+	if (v->batch.piece.is_lost)
+		confirmed = 0;
 	if (v->done && !v->taken && v->next_in_group == NULL) {
 		INVARIANT(h->rejected == rejected_before + v->turn.rejected);
 		INVARIANT(h->stored ==

@@ -43,6 +43,7 @@ static void check_queue(const struct post_queue *q)
 		  (post_mark_equal(q->at.last.mark, q->spool.at.last.mark) &&
 		   post_mark_equal(q->at.handled.mark,
 				   q->spool.at.handled.mark)));
+	INVARIANT(q->spool.id.has_files || q->transfer.lacking == 0);
 	INVARIANT(q->fault_ms == 0 || q->fault != NULL);
 	if (q->spool.id.is_rejected)
 		INVARIANT(q->outcome == POST_REFUSED && !q->has_fresh_outcome);
@@ -192,8 +193,12 @@ struct post_trip __wrap_post_measure_round_trip(struct post_delivery *d,
 static void check_outcome(const struct post_sender *s, struct post_attempt a)
 {
 	const struct post_queue *q = s->queue;
+	/* An answer that starts a pause is reported as a failure. */
+	bool pauses = step.outcome == POST_ANSWERED &&
+		      q->outcome == POST_FAULT && q->transfer.doubts_copy;
 
-	INVARIANT(q->has_fresh_outcome && q->outcome == step.outcome);
+	INVARIANT(q->has_fresh_outcome);
+	INVARIANT(q->outcome == step.outcome || pauses);
 	INVARIANT(q->is_misaddressed == s->delivery.is_misaddressed);
 	INVARIANT(a.left_backlog == (q->at.handled.mark.seq < step.newest));
 	if (q->outcome == POST_ANSWERED) {

@@ -113,11 +113,16 @@ static void announce_wait(const void *options)
 	waiting_print_notice(options);
 }
 
+void meter_start_clock(void)
+{
+	meter.began_ms = clock_ms();
+}
+
 void meter_begin(struct file_call *f, const struct options *o)
 {
 	f->key = o->words[0];
 	f->previous = o->previous;
 	f->progress = show_progress;
 	value_client_on_wait(f->client, announce_wait, o);
-	meter.began_ms = clock_ms();
+	meter_start_clock();
 }

@@ -1,0 +1,41 @@
+#include "engine/posts/file_check.h"
+
+#include "core/posts/post_transfer.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+enum file_likeness file_compare(int fd, const struct post_file *f)
+{
+	char block[32768], found[DIGEST_HEX + 1];
+	struct sha256 *sum;
+	struct stat st;
+	ssize_t n;
+
+	if (fstat(fd, &st) != 0)
+		return FILE_UNREADABLE;
+	if (!S_ISREG(st.st_mode) || st.st_size != f->size)
+		return FILE_DIFFERS;
+	sum = sha256_new();
+	if (sum == NULL)
+		return FILE_UNREADABLE;
+	for (off_t at = 0; (n = pread(fd, block, sizeof block, at)) > 0;
+	     at += n)
+		sha256_add(sum, block, (size_t)n);
+	sha256_finish(sum, found);
+	if (n < 0)
+		return FILE_UNREADABLE;
+	return strcmp(found, f->sha256) == 0 ? FILE_SAME : FILE_DIFFERS;
+}
+
+bool file_has_room(const char *path, long long bytes)
+{
+	struct statvfs d;
+
+	return statvfs(path, &d) != 0 || d.f_blocks == 0 ||
+	       post_file_fits((uint64_t)bytes,
+			      (uint64_t)d.f_bavail * d.f_frsize,
+			      (uint64_t)d.f_blocks * d.f_frsize);
+}

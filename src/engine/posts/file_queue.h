@@ -1,0 +1,39 @@
+/* What a queue of files does besides the work of any queue: it keeps a copy in
+ * the outbox for each post, and adds a piece of that copy to each batch.
+ *
+ * The caller has called post_queue_hold, unless a function needs posts.mu. A
+ * failure of the disk sets q->spool.db.fault. */
+#ifndef POSTS_FILE_QUEUE_H
+#define POSTS_FILE_QUEUE_H
+
+#include "engine/posts/deliver.h"
+#include "engine/posts/queue.h"
+
+/* Queues the file that the poster with `key` has copied, and whose valid post
+ * is p.data. Returns the number of the post that stands for the file, which may
+ * be an earlier one. Returns 0 if the copy is gone, or the disk has failed. */
+long long file_queue_add(struct spool *s, struct posting p, const char *key);
+/* Prepares a move: gives the posts that spool_copy will add their copies. */
+bool file_queue_link_copies(struct spool *from, struct spool *to);
+/* Gives up the first waiting file. Returns NULL, or the reason for a failure.
+ */
+const char *file_queue_skip(struct post_queues *all, struct post_queue *q)
+	NEEDS(all->mu);
+
+/* Encodes the batch that follows the flight *f, whose `last` and `lacking` are
+ * set, and makes *f the flight of that batch. With `checks_copy`, a file that
+ * begins is first compared with its hash. */
+void file_queue_pack(struct post_queue *q, struct post_flight *f, size_t room,
+		     bool checks_copy, struct buf *out);
+/* Applies the outcome of a batch to q->transfer, under posts.mu. Returns the
+ * outcome to report, which is a failure if a pause begins. */
+enum post_outcome file_queue_apply_outcome(struct post_queue *q,
+					   const struct post_flight *f,
+					   enum post_outcome outcome,
+					   struct post_delivery *d);
+/* Deletes surplus copies and handled posts. Returns false if that is not due
+ * before q->sweep_ms. */
+bool file_queue_sweep(struct post_queues *all, struct post_queue *q)
+	NEEDS(all->mu);
+
+#endif
