@@ -59,7 +59,7 @@ def open_office(office):
     (office.directory / "to-url").symlink_to(RECIPES / "to-url")
     (office.directory / "samples.sh").write_text(block("sh", "to-url"))
     for line in block("ini", "post/logs").splitlines():
-        key, _, value = line.replace("/var/log/seedpeer", str(office.directory)).partition(" = ")
+        key, _, value = line.replace("/var/spool/seedpeer", str(office.directory)).partition(" = ")
         if value:
             office.configure({f"queries.{key}": value})
     office.up()
