@@ -18,7 +18,7 @@
 #   repairs      without a login: upgrades that are cut, a hung reload, apt, a stopped seed
 #   programs     the examples till and office as services, across restarts and an outage
 #   workers      receive --exec handles 1,000 messages across 20 stops and kills
-#   posts        a shop behind NAT posts to a file in the sandbox, across reboots
+#   posts        a shop behind NAT posts readings and nightly backups, across reboots and a purge
 #   names        names are reserved, the collector is replaced, and a purge removes the list
 #   databases    readings, metrics, MQTT and 10,000 journal entries, across outages and reboots
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
@@ -376,7 +376,7 @@ purge() {
 	on "$1" "{ $(maintain 'Removing a machine' 1); } 2>&1 | tee said
 		grep -q /etc/seedpeer/key said; grep -q /etc/seedpeer/join said
 		[ -e /etc/sudoers.d/operators ]; ! pgrep seedpeer"
-	on "$1" '! find /etc /run /usr/{bin,share} /var/{lib,log} -name "seedpeer*" | grep .'
+	on "$1" '! find /etc /run /usr/{bin,share} /var/{lib,log,spool} -name "seedpeer*" | grep .'
 }
 
 # alpha is restored while no other machine runs, so its value is from the backup.
