@@ -60,9 +60,8 @@ static char *part_below_shared(char path[PATH_MAX])
 	return NULL;
 }
 
-/* Opens one name in `folder`, unless it is a symbolic or hard link. */
-static int open_name(int folder, const char *name, int flags,
-		     const char **fault)
+int handler_path_open_name(int folder, const char *name, int flags,
+			   const char **fault)
 {
 	int fd = openat(folder, name, flags | O_NOFOLLOW, FILE_MODE);
 	struct stat named, held;
@@ -73,7 +72,8 @@ static int open_name(int folder, const char *name, int flags,
 	if (fstatat(folder, name, &named, AT_SYMLINK_NOFOLLOW) == 0) {
 		if (S_ISLNK(named.st_mode) ||
 		    (S_ISREG(named.st_mode) && named.st_nlink > 1))
-			*fault = "links are not allowed below " SHARED;
+			*fault = "links are not allowed below " SHARED
+				 " or a folder: handler's DIR";
 		else if (fd >= 0 && fstat(fd, &held) == 0 &&
 			 held.st_dev == named.st_dev &&
 			 held.st_ino == named.st_ino)
@@ -101,8 +101,8 @@ int handler_path_open(const char *path, int flags, const char **fault)
 		char *next = strtok_r(NULL, "/", &rest);
 		int folder = fd;
 
-		fd = open_name(folder, name, next != NULL ? as_folder : flags,
-			       fault);
+		fd = handler_path_open_name(
+			folder, name, next != NULL ? as_folder : flags, fault);
 		files_close(folder);
 		name = next;
 	}

@@ -14,5 +14,9 @@ extern const char handler_path_moved[];
 /* Opens an absolute path as open() does; a new file gets mode 0640. On failure,
  * returns -1 and sets *fault to the reason. */
 int handler_path_open(const char *path, int flags, const char **fault);
+/* Opens one name in any open folder, unless it is a symbolic or hard link.
+ * Fails like handler_path_open. */
+int handler_path_open_name(int folder, const char *name, int flags,
+			   const char **fault);
 
 #endif
