@@ -79,6 +79,26 @@ def test_no_data_follows_a_false_proof(net):
         assert office.data == [b"tea"], office.kind
 
 
+def test_no_piece_of_a_file_follows_a_false_proof(net):
+    def has_read_it():
+        return any(b"secret" in data for data in office.data)
+
+    start_keyed_seed(net)
+    shop, = gather(net, machine(net, "shop"))
+    reserve(shop, f"office {OWNER.key}")
+    (shop.directory / "secret.pdf").write_bytes(b"secret" * 1000)
+    office = FalseOffice(net)
+    assert ask_price(shop) == (0, ["office ok"])
+    for office.kind, result in ("own key", "refused"), ("replayed", "unreachable"):
+        post(shop, "--file=secret.pdf")
+        wait_until(lambda result=result: result in shop.ask("to", "posts")[0]["trouble"], 60)
+        assert shop.run("to", "posts", "drop", "readings/", "office").returncode == 0
+        assert not has_read_it(), office.kind
+    office.kind = "genuine"
+    post(shop, "--file=secret.pdf")
+    wait_until(has_read_it, 60)
+
+
 def offer(office, prover, run):
     """Returns the verdict on a post of the shop, or None if the connection ends."""
     data = base64.b64encode(batch(run, 0, prover.kind.encode())).decode()

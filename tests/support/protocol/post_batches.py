@@ -1,12 +1,13 @@
 """A sender of posts, written from docs/formats.md."""
 
 import base64
+import hashlib
 import json
 import struct
 
 import client
 
-OLDEST, MAY_WAIT = 1, 2
+OLDEST, MAY_WAIT, LOST = 1, 2, 4
 
 
 def post_id(run, seq):
@@ -20,6 +21,15 @@ def batch(run, after, *posts, after_run=None, flags=0, name="readings", sender="
         for seq, data in enumerate(posts, after + 1))
 
 
+def file_post(name, content):
+    return b"%d %s %s" % (len(content), hashlib.sha256(content).hexdigest().encode(), name)
+
+
+def piece(run, post, data, offset=0, name="reports", **how):
+    """A batch of format 2: the first post of a run, and a part of its file."""
+    return b"\2" + batch(run, 0, post, name=name, **how)[1:] + struct.pack(">Q", offset) + data
+
+
 def offer(host, data, within_ms=60000):
     """Sends a batch, and returns the connection for answer()."""
     conn = client.Conn(host.listen, timeout=60)
@@ -31,14 +41,16 @@ def offer(host, data, within_ms=60000):
 
 
 def answer(conn):
-    """Returns the mark as (run, seq), or "VERDICT: REASON"."""
+    """Returns the mark as (run, seq), or "VERDICT: REASON". If the collector lacks a part of a
+    file, the number of those bytes follows the mark."""
     with conn:
         got = conn.recv().fields
     if got["verdict"] != "ok":
         return f"{got['verdict']}: {base64.b64decode(got.get('stderr', '')).decode()}"
-    version, seq, run, check = struct.unpack(">BQQ7s", base64.b64decode(got["data"]))
+    data = base64.b64decode(got["data"])
+    version, seq, run, check = struct.unpack(">BQQ7s", data[:24])
     assert (version, check) == (1, post_id(run, seq)[:7])
-    return run, seq
+    return (run, seq, *struct.unpack(">Q", data[24:])) if data[24:] else (run, seq)
 
 
 def deliver(host, *what, **how):
