@@ -6,7 +6,8 @@
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   senders     500 kills and 50 power losses around numbered messages
 #   sales       the manual's till and office under faults; 30 shops return (MINUTES=10)
-#   posts       200 kills and 30 power cuts, also in distant backlogs (SEED=N); 100 machines return; needs root
+#   posts       200 kills and 30 power cuts, also in distant backlogs (SEED=N); 100 machines return;
+#               30 shops post files under kills and power cuts; needs root
 #   shippers    rsyslog and Prometheus 3 post across a stopped daemon and a cut line; large bodies
 #   values      kills, power loss and disk faults during writes of values
 #   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
@@ -97,6 +98,7 @@ sales() {
 posts() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'posts under faults' processes gcc tests/soak/soak_posts.py -n 2
+	stage 'posted files under faults' processes gcc tests/soak/soak_posted_files.py
 	stage 'a fleet returns with posts' with_hosts processes gcc tests/soak/soak_posts_scale.py
 	stage 'posts into databases' processes gcc tests/soak/soak_databases.py
 }

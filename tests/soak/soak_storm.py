@@ -42,7 +42,7 @@ class Storm:
     def __init__(self, fleet, chance):
         self.fleet, self.chance, self.calm = fleet, chance, threading.Event()
         posts, self.messages = storm_work.Posts(fleet), storm_work.Messages(fleet)
-        self.work = [posts, self.messages, storm_work.Queries(fleet),
+        self.work = [posts, storm_work.Reports(fleet), self.messages, storm_work.Queries(fleet),
                      storm_work.Values(fleet), storm_work.Files(fleet),
                      storm_work.Folders(fleet, chance.choice(fleet.machines)),
                      storm_work.Deployments(fleet)]

@@ -121,6 +121,7 @@ class StormFleet:
             "hooks.post_retry_for": "10m", "queries.note": machine.script("query"),
             "queries.post/orders": machine.script("orders"),
             "queries.post/readings": f"file:{machine.disk.path}/app/readings",
+            "queries.post/reports": f"folder:{machine.disk.path}/reports",
             "queries.post/rejected": f"file:{machine.seen}/rejected"})
         return machine
 

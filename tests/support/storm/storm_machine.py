@@ -105,6 +105,7 @@ class StormMachine:
     def make_folders(self):
         folders = {"disk/etc": (0, 0o755), "disk/srv": (0, 0o755), "disk/state": (DAEMON, 0o700),
                    "disk/app": (DAEMON, 0o755), "disk/www": (DAEMON, 0o755),
+                   "disk/reports": (DAEMON, 0o755), "sources": (USER, 0o755),
                    "disk/marks": (USER, 0o700), "run": (DAEMON, 0o2755),
                    "logs": (DAEMON, 0o750), "seen": (DAEMON, 0o777)}
         for name, (owner, mode) in folders.items():

@@ -18,6 +18,7 @@ import shutil
 import threading
 import time
 
+import file_posts
 from net import wait_until
 from owners import OFFICE
 from storm_fleet import LARGEST_STORE
@@ -302,6 +303,84 @@ def is_bad(text):
 
 def number_of(text):
     return int(text.split()[0])
+
+
+class Reports(Work):
+    """Posted files, which beta and a shop collect. Each has a name of its own."""
+
+    SIZES = [0, 2000, 2000, 200_000, 200_000, 1_500_000]  # a small store keeps no large one
+
+    def __init__(self, fleet):
+        super().__init__(fleet)
+        self.users = [(machine, 6) for machine in fleet.machines]
+        # For each collector, the hash and the call of each MACHINE/NAME.
+        self.sent = {collector: {} for collector in (fleet.beta, fleet.shops[0])}
+
+    def act(self, machine, chance):
+        return self.post(machine, chance.choice(list(self.sent)), chance,
+                         chance.choice([["--wait=8"], ["--wait=8", "--confirm"]]))
+
+    def act_everywhere(self, chance):
+        return [self.post(machine, collector, chance, ["--wait=8", "--confirm"])
+                for machine in self.fleet.machines for collector in self.sent]
+
+    def post(self, machine, collector, chance, options):
+        source = machine.directory / "sources" / f"{next(self.numbers)}.pdf"
+        size, name = chance.choice(self.SIZES), f"{machine}/{source.name}"
+        data = chance.randbytes(size // 2).ljust(size, b".")
+        source.write_bytes(data)
+        call = machine.peer("post", "reports", f"--machine={collector}", f"--file={source}",
+                            *options)
+        source.unlink()
+        self.sent[collector][name] = file_posts.sha256(data), call
+        if call.status == 0 and "--confirm" in options:
+            self.check_receipt(collector, name, data, call)
+        return self.record(call, f"{name} of {size} bytes for {collector} {' '.join(options)}")
+
+    def check_receipt(self, collector, name, data, call):
+        if not collector.power.acquire(blocking=False):
+            return  # a fault may be changing its disk
+        try:
+            self.receipts += 1
+            path = collector.disk.path / "reports" / name
+            if not (path.exists() and path.read_bytes() == data or collector.has_undone(call)):
+                self.untrue.append(f"{name} was confirmed before {collector} had it")
+        finally:
+            collector.power.release()
+
+    def repeat(self, chance):
+        """An idle sender would notice a restored collector only within an hour."""
+        for collector, machine in itertools.product(self.sent, self.fleet.machines):
+            if collector.restored:
+                self.post(machine, collector, chance, ["--wait=8"])
+
+    def problems(self):
+        if any((self.fleet.namesake.disk.path / "reports").iterdir()):
+            yield "the namesake has got a part of a file"
+        for collector in self.sent:
+            yield from (f"reports for {collector}: {text}"
+                        for text in self.folder_problems(collector))
+
+    def folder_problems(self, collector):
+        """Only a restore may lose a file: that of its sender, or, with a line in .lost, that of
+        its collector."""
+        sent, losses = self.sent[collector], collector.lines("disk/reports/.lost")
+        stored = file_posts.contents(collector.disk.path / "reports")
+        for name, digest in stored.items():
+            if name not in sent or is_refused(sent[name][1]):
+                yield f"{name} was never queued"
+            elif digest != sent[name][0]:
+                yield f"{name} has other content"
+        for name, (_, call) in sent.items():
+            is_erased = self.follows(collector.restored, call)
+            is_noted = f"lacks {name}" in losses
+            is_kept = call.status in (0, 3) and not call.machine.has_undone(call)
+            if is_kept and name not in stored and not (is_erased and is_noted):
+                yield f"{name} is missing"
+            if is_noted and (name in stored or not is_erased):
+                yield f"{name} is in .lost without a cause"
+            if f"gap before {name}" in losses and not (collector.restored or call.machine.restored):
+                yield f"{name} follows a gap without a cause"
 
 
 class Queries(Work):
