@@ -15,6 +15,7 @@ BASH = """compopt() { :; }; . "$1"; COMP_LINE=$2 COMP_POINT=${#2} end=$3; shift 
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _seedpeer "$1" "$end"
 printf '%s\\n' "${COMPREPLY[@]}" """
 ZSH = """compadd() { print -rl -- ${(M)${(P)@[-1]}:#$PREFIX*} }; _message() { : }
+_files() { print -rl -- $PREFIX*(N) }
 script=$1; shift; words=("$@") CURRENT=$# PREFIX=$@[-1]; () { . $script }"""
 
 
@@ -82,8 +83,10 @@ def test_without_a_daemon_nothing_is_offered_or_printed(net, shell):
 
 @shells
 def test_the_commands_for_queues_of_posts_are_offered(net, shell):
-    check(shell, {"to posts ": "drop move show", "--to 4000 posts s": "show",
-                  "to posts show ": "", "to posts show posts ": "", "post posts ": ""},
+    (net.directory / "report.pdf").touch()
+    check(shell, {"to posts ": "drop move show skip", "--to 4000 posts s": "show skip",
+                  "to posts show ": "", "to posts show posts ": "", "post posts ": "",
+                  "post reports --fi": "--file", "post reports --file repo": "report.pdf"},
           net.directory)
 
 
