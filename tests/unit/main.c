@@ -121,7 +121,7 @@ int main(int argc, char **argv)
 		run[i].setup_func = set_up;
 		run[i].teardown_func = tear_down;
 	}
-	/* `started` counts on cmocka to run each test; version 2 has filters.
+	/* `started` needs every test to run, so cmocka 2 must filter none.
 	 */
 	(void)unsetenv("CMOCKA_TEST_FILTER");
 	(void)unsetenv("CMOCKA_SKIP_FILTER");

@@ -359,7 +359,7 @@ def test_a_single_machine_that_has_filled_its_disk_can_still_delete(net, step):
     net.start_seeds(1)
     host = ValueHost(net, **WITH_HOOK)
     host.up_on_tmpfs(2)
-    for count in itertools.count():
+    for count in range(50):  # more than the disk can hold
         done = host.run("--put", "--json", "--wait", str(3 * SLOW),
                         input=as_import(some(f"k{count}", step, 60000)))
         # The write that fills the disk may be unconfirmed instead of refused.

@@ -40,8 +40,8 @@ static void finish(const char *expected)
 
 	member_view_free(&view);
 	memcpy(found, events, sizeof found);
-	events[0] =
-		'\0'; /* first, so that a failure leaves the next test clean */
+	/* Clear it first, so that a failure leaves the next test clean. */
+	events[0] = '\0';
 	assert_string_equal(found, expected);
 }
 
