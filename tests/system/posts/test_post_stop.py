@@ -3,6 +3,7 @@
 import select
 import signal
 
+import procfs
 import pytest
 from journal_host import bulk
 from machine_helpers import as_input
@@ -10,7 +11,7 @@ from net import passed, wait_until
 from posting_shop import PostingShop
 
 POST = ["post", "log", "--machine=office"]
-BATCH = bulk(170, 1000)  # more than one call and a pipe hold, but less than two calls and a pipe
+BATCH = bulk(100, 1000)  # more than a pipe holds, but less than a call and a pipe together
 
 
 @pytest.fixture
@@ -18,37 +19,54 @@ def shop(net):
     return PostingShop(net).open_office()
 
 
-def signal_when_blocked(shop, command, writer):
-    """Starts the writer, and sends SIGTERM to the command once their pipe is full."""
+def fill_pipe(shop, command, writer):
+    """Starts the writer, and waits until the pipe to the command is full."""
     with command.popen.stdin as pipe:
         shop.start(writer, "writer", stdout=pipe, expect=None)
         wait_until(lambda: command.can_stop() and not select.select([], [pipe], [], 0)[1])
+
+
+def signal_when_blocked(shop, command, writer):
+    fill_pipe(shop, command, writer)
     command.send_signal(signal.SIGTERM)
+
+
+def await_call(post):
+    """The thread `arrivals` watches stdin for as long as a call to the daemon lasts."""
+    wait_until(lambda: "arrivals" in procfs.thread_names(post.pid))
 
 
 def test_a_signal_during_a_wait_for_the_daemon_loses_no_line(shop):
     (shop.directory / "batch").write_bytes(as_input(BATCH))
+    shop.queue(["earlier"])  # after the signal, the daemon then has no queue to create
     shop.down()
-    post = shop.pipeline(*POST)
-    signal_when_blocked(shop, post, ["cat", "batch"])
-    wait_until(passed(2))
-    shop.up()
-    assert post.wait(30) == 0
-    assert shop.arrived() == BATCH
+    with shop.held("before the control socket") as reached:
+        shop.up(wait=False)
+        post = shop.pipeline(*POST)
+        post.say("first\n")
+        await_call(post)
+        reached()
+        signal_when_blocked(shop, post, ["cat", "batch"])
+        wait_until(passed(2))
+    assert post.wait() == 0
+    assert shop.arrived() == ["earlier", "first", *BATCH]
 
 
 def test_a_wait_for_the_daemon_after_a_signal_loses_no_line(shop):
     (shop.directory / "batch").write_bytes(as_input(BATCH))
+    shop.queue(["earlier"])
     post = shop.pipeline(*POST)
     wait_until(post.can_stop)
-    for process in post, shop.process:
-        process.send_signal(signal.SIGSTOP)
-    signal_when_blocked(shop, post, ["cat", "batch"])
-    post.send_signal(signal.SIGCONT)
-    wait_until(passed(2))
-    shop.process.send_signal(signal.SIGCONT)
-    assert post.wait(30) == 0
-    assert shop.arrived() == BATCH
+    with shop.held("post queued") as reached:
+        post.send_signal(signal.SIGSTOP)
+        post.say("first\n")
+        post.send_signal(signal.SIGTERM)
+        post.send_signal(signal.SIGCONT)
+        reached()
+        fill_pipe(shop, post, ["cat", "batch"])
+        wait_until(passed(2))
+    assert post.wait() == 0
+    assert shop.arrived() == ["earlier", "first", *BATCH]
 
 
 def test_an_endless_writer_does_not_prevent_the_stop(shop):
