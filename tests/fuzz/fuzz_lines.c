@@ -44,7 +44,6 @@ static struct post_lines check_lines(struct bytes body)
 		assert_int_equal(line.n, n);
 		assert_int_equal(post_lines_is_post(line), fits);
 		count.posts += fits;
-		count.bytes += fits ? n : 0;
 		count.skipped += n > 32768;
 	}
 	assert_int_equal(rest.n, 0);
@@ -62,7 +61,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	expected = check_lines((struct bytes){ body, text.len });
 	count = post_lines_count((struct bytes){ body, text.len });
 	assert_int_equal(count.posts, expected.posts);
-	assert_int_equal(count.bytes, expected.bytes);
 	assert_int_equal(count.skipped, expected.skipped);
 	free(body);
 	buf_free(&text);

@@ -49,18 +49,12 @@ static void check_queue(const struct post_queue *q)
 		INVARIANT(q->outcome == POST_REFUSED && !q->has_fresh_outcome);
 }
 
-/* A counted refusal has a text and was logged, unless the log had many. */
+/* A counted refusal has a text, and the first one was logged. */
 static void check_refusals(const struct post_refusals *r)
 {
-	int64_t latest_ms = r->until_ms - POST_REFUSAL_NOTE_MS;
-
 	INVARIANT((r->count > 0) == (*r->text != '\0'));
 	INVARIANT((r->count > 0) == (r->until_ms > 0));
-	if (r->count == 0)
-		return;
-	INVARIANT(r->log_ms > latest_ms);
-	INVARIANT(r->log_ms - latest_ms <=
-		  POST_REFUSAL_LOG_DEBT_MS + POST_REFUSAL_LOG_GAP_MS);
+	INVARIANT((r->count > 0) == (r->log_quota.used_until_ms[0] > 0));
 }
 
 /* The counters match the list. A call waits only while it counts as a caller,

@@ -11,7 +11,7 @@ from pathlib import Path
 import procfs
 import pytest
 from api_host import TOKEN, examples
-from bulks import MIB, begin_body, body_of, memory_mb, post_lines
+from bulks import MIB, begin_body, body_of, has_unread_bytes, memory_mb, post_lines
 from net import PEER, wait_until, within
 from posting_shop import PostingShop
 from routers import shops
@@ -168,15 +168,7 @@ def test_the_time_of_a_body_grows_with_its_size(net, report, line_bytes):
     assert 0 < large[0] <= 12 * small[0]
 
 
-def has_unread_bytes(host):
-    """Whether a connection to the HTTP port has bytes in one of the kernel's queues."""
-    port = f":{int(host.web.rpartition(':')[2]):04X}"
-    rows = map(str.split, procfs.read(host.process.pid, "net/tcp").splitlines()[1:])
-    return any(int(queues.replace(":", ""), 16) for _, own, other, _, queues, *_ in rows
-               if own.endswith(port) or other.endswith(port))
-
-
-@pytest.mark.parametrize("sent", [MIB // 16, 3 * MIB, 16 * MIB - 1])
+@pytest.mark.parametrize("sent", [MIB // 16, 70000, MIB // 2, 3 * MIB, 16 * MIB - 1])
 def test_100_stalled_bodies_take_bounded_memory(net, report, sent):
     shop, body = PostingShop(net), body_of(16 * MIB, 64)
     before = memory_mb(shop, "VmRSS")

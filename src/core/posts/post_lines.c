@@ -27,12 +27,8 @@ struct post_lines post_lines_count(struct bytes bulk)
 	       count.posts + count.skipped <= POST_BULK_LINES_MAX) {
 		struct bytes line = post_lines_next(&bulk);
 
-		if (post_lines_is_post(line)) {
-			count.posts++;
-			count.bytes += line.n;
-		} else if (line.n > 0) {
-			count.skipped++;
-		}
+		count.posts += post_lines_is_post(line);
+		count.skipped += line.n > POST_DATA_MAX;
 	}
 	return count;
 }

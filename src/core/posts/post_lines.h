@@ -12,8 +12,7 @@
 #define POST_BULK_LINES_MAX 262144
 
 struct post_lines {
-	size_t posts,
-		bytes;  /* the lines that fit into a post, and their size */
+	size_t posts;   /* the lines that fit into a post */
 	size_t skipped; /* the lines that are too long for a post */
 };
 

@@ -1,7 +1,7 @@
 /* The decisions of a sender of posts: how large a batch is, when it is sent,
- * where to resume after the collector's answer, how many handled posts to keep,
- * and which refusals to log. Like the rest of this folder, it does no I/O and
- * takes no locks. engine/posts/queues.h has the overview of posts. */
+ * where to resume after the collector's answer, and how many handled posts to
+ * keep. Like the rest of this folder, it does no I/O and takes no locks.
+ * engine/posts/queues.h has the overview of posts. */
 #ifndef CORE_POST_PLAN_H
 #define CORE_POST_PLAN_H
 
@@ -91,25 +91,5 @@ bool post_cause_is_failure(const char *cause);
 /* Returns whether the cause is a failure that needs an operator. A busy or
  * absent collector needs none. */
 bool post_cause_is_fault(const char *cause);
-
-/* The log gets a burst of 6 refusals, and then one in 10 s. Not tuned. */
-#define POST_REFUSAL_LOG_GAP_MS 10000
-#define POST_REFUSAL_LOG_DEBT_MS 50000
-#define POST_REFUSAL_NOTE_MS 86400000
-
-/* A record of refused HTTP bodies, or of skipped lines. Most senders drop such
- * data or repeat it for ever, and tell nobody. Zero-initialize the struct. */
-struct post_refusals {
-	uint64_t count;
-	/* The latest one: the post's name, the size, the cause and a remedy. */
-	char text[256];
-	int64_t until_ms; /* when `doctor` stops reporting `text` */
-	/* Each line in the log moves this time ahead. The log gets no line
-	 * while the time is too far in the future. */
-	int64_t log_ms;
-};
-
-/* Counts refusals that r->text describes. Returns whether to log that text. */
-bool post_count_refusals(struct post_refusals *r, size_t n, int64_t now_ms);
 
 #endif

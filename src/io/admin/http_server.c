@@ -151,6 +151,10 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	http_exchange_append_body(&c->exchange, piece, *piece_size);
 	limit_bulks(ctx, &c->exchange);
 	*piece_size = 0;
+	/* Refusing an endless bulk leaves a trace, and ends its connection. */
+	if (c->exchange.request.body_limit == HTTP_BULK_MAX &&
+	    c->exchange.request.body_bytes > HTTP_DRAINED_MAX)
+		return answer_request(ctx, c);
 	return MHD_YES;
 }
 

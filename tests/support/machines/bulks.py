@@ -46,3 +46,11 @@ def read_answer(sock):
 def memory_mb(host, field):
     """That field of the daemon's /proc/PID/status, such as VmHWM."""
     return int(re.search(rf"{field}:\s*(\d+)", procfs.read(host.process.pid, "status"))[1]) / 976.6
+
+
+def has_unread_bytes(host):
+    """Whether an open connection to the HTTP port has bytes in one of the kernel's queues."""
+    port = f":{int(host.web.rpartition(':')[2]):04X}"
+    rows = map(str.split, procfs.read(host.process.pid, "net/tcp").splitlines()[1:])
+    return any(int(queues.replace(":", ""), 16) for _, own, other, state, queues, *_ in rows
+               if state == "01" and (own.endswith(port) or other.endswith(port)))

@@ -3,15 +3,16 @@
 import contextlib
 import errno
 import gzip
+import http.client
+import itertools
 import select
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from api_host import AUTH
-from bulks import LINES, MIB, PLAIN, begin_body, body_of, post_lines, read_answer
+from bulks import LINES, MIB, PLAIN, begin_body, body_of, has_unread_bytes, post_lines, read_answer
 from http_helpers import get
-from net import SLOW, wait_until
+from net import SLOW, holds, wait_until
 from posting_shop import FILE, SMALL, PostingShop
 
 LONGEST = b"x" * 32768
@@ -72,7 +73,7 @@ def test_a_refusal_queues_nothing_and_leaves_a_trace(shop, path, make_body, enco
     body, headers = make_body(), {**AUTH, "Content-Encoding": encoding}
     for form in body, iter([body]):  # the second is chunked
         answer = shop.call("POST", path, form, headers)
-        assert outcome(answer) == expected and remedy in answer[1]["error"]
+        assert outcome(answer) == expected and (path == PLAIN or remedy in answer[1]["error"])
     trace = f"log: refused a body of {len(body)} bytes"
     shop.process.wait_log(trace)
     note, = notes(shop)
@@ -82,13 +83,11 @@ def test_a_refusal_queues_nothing_and_leaves_a_trace(shop, path, make_body, enco
 
 
 def test_refusals_do_not_flood_the_log(shop):
-    began = time.monotonic()
     for _ in range(60):
         assert shop.call("POST", PLAIN, LONGEST + b"x")[0] == 413
     assert shop.call("POST", PLAIN, LONGEST + b"x", {})[0] == 401  # a stranger leaves no trace
     assert shop.status()["post_bodies_refused"] == 60
-    lines = shop.process.synced_log().count("refused a body")
-    assert 6 <= lines <= 6 + (time.monotonic() - began) / 10
+    assert shop.process.synced_log().count("refused a body") == 10
 
 
 @pytest.mark.parametrize("length, headers", [(16 * MIB + 1, "Expect: 100-continue\r\n"),
@@ -96,6 +95,34 @@ def test_refusals_do_not_flood_the_log(shop):
 def test_an_announced_excess_is_refused_unread(shop, length, headers):
     with begin_body(shop, length, headers=headers) as sock:
         assert outcome(read_answer(sock)) == (413, "too_large")
+
+
+def test_an_endless_body_loses_its_connection_and_leaves_a_trace(shop):
+    with pytest.raises(ConnectionError):
+        shop.call("POST", LINES, itertools.repeat(body_of(MIB, 1024), 200))
+    assert "send less" in notes(shop)[0] and shop.ask("to", "posts") == []
+
+
+@pytest.mark.slow
+def test_bodies_of_the_largest_size_pass_one_after_the_other_on_one_connection(shop):
+    connection = http.client.HTTPConnection(shop.web, timeout=100 * SLOW)
+    headers = {**AUTH, "Connection": "keep-alive", "Expect": "100-continue"}
+    with contextlib.closing(connection):
+        for line_bytes in 64, 32768, 32768:  # the first body also has the most lines
+            connection.request("POST", LINES + PATIENT, body_of(16 * MIB, line_bytes), headers)
+            answer = connection.getresponse()
+            assert answer.status == 200, answer.read()
+            answer.read()
+    assert shop.status()["posts_waiting"] == 262144 + 2 * 512
+
+
+def test_a_body_waits_for_room_in_its_queue(net):
+    shop, body = PostingShop(net, **SMALL), body_of(MIB, 1024)
+    assert post_lines(shop, body)[0] == 200
+    with begin_body(shop, len(body), body, PATIENT) as sock:
+        holds(lambda: not select.select([sock], [], [], 0)[0], 0.5)
+        shop.open_office()
+        assert outcome(read_answer(sock)) == (200, 0)
 
 
 def test_a_queue_takes_one_body_beyond_its_limit_and_no_part_of_the_next(net):
@@ -126,6 +153,40 @@ def test_a_tight_disk_refuses_a_large_body_and_takes_small_ones(shop):
     assert outcome(post_lines(shop, body_of(MIB, 1024))) == (200, 0)
     assert shop.call("POST", PLAIN, b"small")[0] == 200
     assert shop.status()["posts_waiting"] == 1025
+
+
+def test_the_log_of_one_body_takes_no_room_from_the_next(shop):
+    shop.down()
+    shop.up_on_tmpfs(24)
+    for mib in 3.5, 2:
+        assert outcome(post_lines(shop, body_of(int(mib * MIB), 460), PATIENT)) == (200, 0)
+
+
+def test_a_disk_that_is_full_for_any_post_makes_the_queue_fail(shop):
+    shop.open_office().down()
+    disk = shop.up_on_tmpfs(16)
+    shop.queue(["first"], "--confirm", "--wait=60")
+    with contextlib.suppress(OSError):
+        (disk / "filler").write_bytes(bytes(16 * MIB))
+    status, fields = post_lines(shop, b"a")
+    assert status == 503 and "disk is full" in fields["error"]
+    assert shop.status()["post_queues_failing"] == 1
+
+
+def test_bodies_that_wait_for_the_disk_keep_their_share_of_the_memory(net):
+    shop, body = PostingShop(net, faulty_disk=True), body_of(12 * MIB, 32768)
+    shop.queue(["first"])
+    stall = shop.file.with_name(f"{FILE}-wal.stall")
+    stall.touch()
+    with contextlib.ExitStack() as stack:
+        socks = []
+        for _ in range(3):
+            socks.append(stack.enter_context(begin_body(shop, len(body), body, PATIENT)))
+            wait_until(lambda: not has_unread_bytes(shop))
+        assert "took the memory" in read_answer(socks.pop())[1]["error"]
+        assert shop.call("POST", LINES.replace("=log", "=other"), b"small")[0] == 200
+        stall.unlink()
+        assert [outcome(read_answer(sock)) for sock in socks] == [(200, 0)] * 2
 
 
 def test_a_body_on_a_stalled_disk_delays_no_other_client(net):
@@ -165,6 +226,7 @@ def test_unfinished_bodies_make_way_for_a_new_one(shop):
             sock.sendall(b"\n" * missing[sock])
         answers = [outcome(read_answer(sock)) for sock in slow]
     assert set(answers) <= {(200, 0), (503, "unavailable")} and (503, "unavailable") in answers
+    assert "took the memory" in notes(shop)[0]
     assert shop.status()["posts_waiting"] == 320 * (1 + answers.count((200, 0)))
 
 

@@ -1,7 +1,6 @@
-/* The splitting of a bulk, and the record of its refusals. */
+/* The splitting of a bulk. */
 #include "core/posts/post_lines.h"
 
-#include "core/posts/post_plan.h"
 #include "test.h"
 
 static struct post_lines count_exact_copy(const char *text, size_t n)
@@ -17,11 +16,10 @@ TEST(only_a_newline_ends_a_line_and_empty_lines_do_not_count)
 {
 	static const struct {
 		const char *text;
-		size_t posts, bytes;
+		size_t posts;
 	} rows[] = {
-		{ "", 0, 0 },          { "\n\n", 0, 0 },
-		{ "a", 1, 1 },         { "a\n", 1, 1 },
-		{ "\na\n\nbc", 2, 3 }, { "a\r\n\r\nb\rc", 3, 6 },
+		{ "", 0 },    { "\n\n", 0 },      { "a", 1 },
+		{ "a\n", 1 }, { "\na\n\nbc", 2 }, { "a\r\n\r\nb\rc", 3 },
 	};
 
 	EACH_ROW (i, rows) {
@@ -29,7 +27,6 @@ TEST(only_a_newline_ends_a_line_and_empty_lines_do_not_count)
 			count_exact_copy(rows[i].text, strlen(rows[i].text));
 
 		assert_int_equal(count.posts, rows[i].posts);
-		assert_int_equal(count.bytes, rows[i].bytes);
 		assert_int_equal(count.skipped, 0);
 	}
 }
@@ -42,7 +39,6 @@ TEST(a_line_is_skipped_from_one_byte_over_a_post)
 	text[POST_DATA_MAX] = '\n';
 	count = count_exact_copy(text, sizeof text);
 	assert_int_equal(count.posts, 1);
-	assert_int_equal(count.bytes, POST_DATA_MAX);
 	assert_int_equal(count.skipped, 1);
 }
 
@@ -56,25 +52,4 @@ TEST(counting_stops_one_line_beyond_the_limit)
 			 POST_BULK_LINES_MAX);
 	assert_int_equal(count_exact_copy(text, sizeof text).posts,
 			 POST_BULK_LINES_MAX + 1);
-}
-
-static int count_logged(struct post_refusals *r, int64_t now_ms)
-{
-	int logged = 0;
-
-	for (int i = 0; i < 100; i++)
-		logged += post_count_refusals(r, 2, now_ms);
-	return logged;
-}
-
-TEST(all_refusals_are_counted_but_the_log_gets_few)
-{
-	struct post_refusals r = { 0 };
-
-	assert_int_equal(count_logged(&r, 1000), 6);
-	assert_int_equal(count_logged(&r, 10999), 0);
-	assert_int_equal(r.until_ms, 10999 + 24 * 3600 * 1000);
-	assert_int_equal(count_logged(&r, 11000), 1);
-	assert_int_equal(count_logged(&r, 3600000), 6);
-	assert_int_equal(r.count, 800);
 }
