@@ -132,8 +132,8 @@ def has_ipv6():
         return False
 
 
-def free_port(host, _used=set()):
-    """A port that is free now, never given out before, and below the range
+def free_port(host, _used=[]):
+    """A port that is free now, not given out lately, and below the range
     from which the kernel takes ports for outgoing connections. Of the workers
     that run tests side by side each has ports of its own."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
@@ -148,7 +148,8 @@ def free_port(host, _used=set()):
                 s.bind((host, port))
             except OSError:
                 continue
-        _used.add(port)
+        _used.append(port)
+        del _used[:-(12000 // workers)]  # or a long run would use up the worker's ports
         return port
 
 
