@@ -11,6 +11,7 @@ from deploy_fleet import SHORT_WAIT, DeployFleet
 from deploy_operator import signal_family
 from deploy_solo import Release, Solo, entry, snapshot
 from hosts import Hosts, run
+from late import stretch
 from net import SLOW, wait_until
 
 pytestmark = pytest.mark.slow
@@ -76,7 +77,7 @@ def test_a_slow_download_extends_the_wait_and_outlives_a_push(net):
     with Hosts(1):
         fleet = DeployFleet(net, "a", "b", "c", settings={"b": {"store__keep_files": "none"}})
         target, source = fleet.target("app"), fleet.work / "large"
-        source.write_bytes(os.urandom(int(6e6 * SLOW)))
+        source.write_bytes(os.urandom(int(6e6 * SLOW * stretch())))
         assert fleet.first.run("upload", str(source), "--confirm").returncode == 0
         signal_family(fleet.hosts[1].agent.pid, signal.SIGSTOP)
         try:
@@ -87,6 +88,7 @@ def test_a_slow_download_extends_the_wait_and_outlives_a_push(net):
         run("tc qdisc add dev lo root tbf rate 2mbit burst 3000 limit 16000".split())
         assert [text[:7] for text in fleet.first.stored("release").values()] == ["trial \n"]
         assert fleet.first.stored("content")
-        fleet.push(target, source, "--machine=b", "--wait", 12 * SLOW).expect("0 applied")
+        fleet.push(target, source, "--machine=b", "--wait", 12 * SLOW * stretch()).expect(
+            "0 applied")
         assert not fleet.first.stored("content")
         run("tc qdisc del dev lo root".split())

@@ -9,6 +9,7 @@ from deploy_fleet import SHORT_WAIT, DeployFleet
 from deploy_operator import OperatedFleet, finish, signal_family
 from deploy_solo import Release, Solo, entry
 from hosts import Hosts, run
+from late import stretch
 from machine_helpers import switch_off
 from net import SLOW, holds, wait_until
 
@@ -147,13 +148,14 @@ def test_a_slow_clock_yields_to_most_neighbors(net, clock):
 
 
 def test_a_download_after_the_trial_extends_the_wait(net):
+    scale = SLOW * stretch()
     with Hosts(1):
         fleet = DeployFleet(net, "a", "b", settings={"b": {"store__keep_files": "none"}})
         source = fleet.work / "large"
-        source.write_bytes(os.urandom(int(6e6 * SLOW)))
+        source.write_bytes(os.urandom(int(6e6 * scale)))
         run("ip link set lo mtu 1500".split())
         run("tc qdisc add dev lo root tbf rate 2mbit burst 3000 limit 16000".split())
-        fleet.push(fleet.target("app"), source, "--wait", 12 * SLOW).expect("0 applied applied")
+        fleet.push(fleet.target("app"), source, "--wait", 12 * scale).expect("0 applied applied")
         run("tc qdisc del dev lo root".split())
 
 
