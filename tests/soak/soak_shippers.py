@@ -23,14 +23,14 @@ SERIES, LINES_PER_STEP = 3000, 2000
 # Each sample's value is the number of its scrape. The file `scrapes` has a byte for each.
 EXPORTER = f"""
 import http.server, os
-class Page(http.server.BaseHTTPRequestHandler):
+class SamplePage(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         with open("scrapes", "a") as file:
             file.write(".")
         n = os.path.getsize("scrapes")
         self.wfile.write(b"HTTP/1.0 200 OK\\r\\nContent-Type: text/plain\\r\\n\\r\\n" + b"".join(
             b'reading{{unit="%d"}} %d\\n' % (unit, n) for unit in range({SERIES})))
-http.server.HTTPServer(("127.0.0.1", 9100), Page).serve_forever()
+http.server.HTTPServer(("127.0.0.1", 9100), SamplePage).serve_forever()
 """
 SCRAPE = """scrape_configs:
   - {job_name: shop, scrape_interval: 3s, static_configs: [{targets: ["127.0.0.1:9100"]}]}
