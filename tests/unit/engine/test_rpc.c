@@ -42,6 +42,34 @@ TEST(a_call_has_its_parameters)
 	assert_string_equal(request.times, "9,1:5,1:7");
 }
 
+/* "1 000...0 a" and "1 000...0 ." in base64, without their last group. */
+#define FILE_POST                                      \
+	"MSAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAw" \
+	"MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAw"
+#define FILE_QUEUE "\nmachine=m\nkey=k\nname=r"
+
+TEST(the_calls_for_a_file_need_its_queue_and_stay_within_the_file)
+{
+	static const char *const refused[] = {
+		"file-part\n1\nYQ==" FILE_QUEUE "\noffset=0\nsize=1",
+		"file-part\n1\nYQ==" FILE_QUEUE "/\noffset=1\nsize=1",
+		"file-part\n1\nYQ==" FILE_QUEUE "/\nsize=1",
+		"post-file\n1\n" FILE_POST "IC4=" FILE_QUEUE "/",
+		"post-file\n1\n" FILE_QUEUE "/",
+		"post\n1\n" FILE_POST "IGE=" FILE_QUEUE "/",
+	};
+
+	assert_null(parse("file-part\n1\n" FILE_QUEUE "/\noffset=0\nsize=0"));
+	assert_null(
+		parse("file-part\n1\nYQ==" FILE_QUEUE "/\noffset=6\nsize=7"));
+	assert_int_equal(request.offset, 6);
+	assert_int_equal(request.size, 7);
+	assert_null(parse("post-file\n1\n" FILE_POST "IGE=" FILE_QUEUE "/"));
+	assert_string_equal(request.name, "r/");
+	EACH_ROW (i, refused)
+		assert_non_null(parse(refused[i]));
+}
+
 TEST(a_call_that_could_mean_something_else_is_refused)
 {
 	static const char *const rows[][2] = {
