@@ -148,7 +148,7 @@ def test_only_a_terminal_gets_the_hint_and_the_progress_line(net):
         post_stdin(b"a\0b\n", terminal)
         assert shown().count(b"--file") == 1
         assert shop.queues() == {"log": 3}
-        with office.fault("hold.write", ".partial-", MB):
+        with office.fault("slow.write", ".partial-"):
             poster = shop.start(["sh", "-c", f'exec "$@" 2>{os.ttyname(terminal)}', "-", PEER,
                                  *shop.command("a", bytes(3 * MB)), *CONFIRM], "poster",
                                 env={"TERM": "xterm"})
