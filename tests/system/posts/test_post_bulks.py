@@ -82,6 +82,11 @@ def test_a_refusal_queues_nothing_and_leaves_a_trace(shop, path, make_body, enco
     assert shop.ask("to", "posts") == []
 
 
+def test_a_wrong_address_is_reported_before_the_size_of_a_plain_post(shop):
+    assert outcome(shop.call("POST", PLAIN + "&machine=depot", bytes(40000))) == (
+        400, "bad_request")
+
+
 def test_refusals_do_not_flood_the_log(shop):
     for _ in range(60):
         assert shop.call("POST", PLAIN, LONGEST + b"x")[0] == 413
@@ -158,8 +163,9 @@ def test_a_tight_disk_refuses_a_large_body_and_takes_small_ones(shop):
 def test_the_log_of_one_body_takes_no_room_from_the_next(shop):
     shop.down()
     shop.up_on_tmpfs(24)
-    for mib in 3.5, 2:
-        assert outcome(post_lines(shop, body_of(int(mib * MIB), 460), PATIENT)) == (200, 0)
+    for name, mib in ("=log", 3.5), ("=other", 2):
+        path, body = LINES.replace("=log", name) + PATIENT, body_of(int(mib * MIB), 460)
+        assert outcome(shop.call("POST", path, body)) == (200, 0)
 
 
 def test_a_disk_that_is_full_for_any_post_makes_the_queue_fail(shop):

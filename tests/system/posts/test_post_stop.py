@@ -54,9 +54,12 @@ def test_a_signal_during_a_wait_for_the_daemon_loses_no_line(shop):
 
 def test_a_wait_for_the_daemon_after_a_signal_loses_no_line(shop):
     (shop.directory / "batch").write_bytes(as_input(BATCH))
-    shop.queue(["earlier"])
     post = shop.pipeline(*POST)
-    wait_until(post.can_stop)
+    with shop.held("post queued") as reached:  # one long call does not make waits usual
+        post.say("earlier\n")
+        reached()
+        wait_until(passed(2))
+    wait_until(lambda: "arrivals" not in procfs.thread_names(post.pid))
     with shop.held("post queued") as reached:
         post.send_signal(signal.SIGSTOP)
         post.say("first\n")
@@ -73,6 +76,22 @@ def test_an_endless_writer_does_not_prevent_the_stop(shop):
     post = shop.pipeline(*POST)
     signal_when_blocked(shop, post, ["yes", "x" * 999])
     assert post.wait() == 0
+
+
+def test_a_daemon_that_is_always_slow_gets_one_more_call_and_the_rest_of_the_pipe(net):
+    shop = PostingShop(net, faulty_disk=True)
+    shop.queue(["earlier"])
+    with shop.disk("slow", 800):
+        post = shop.pipeline(*POST)
+        for count in 2, 3:
+            post.say("line\n")
+            shop.wait_status(posts_waiting=count)
+        with shop.held("post queued") as reached:
+            post.say("line\n")
+            reached()
+            signal_when_blocked(shop, post, ["yes", "x" * 32767])
+        assert post.wait(60) == 0
+    assert shop.status()["posts_waiting"] <= 4 + 4 + 2  # a call has 128 KiB, a pipe 64 KiB
 
 
 def test_send_reports_the_lines_that_a_frozen_daemon_kept_it_from_reading(shop):

@@ -16,8 +16,8 @@ struct poster {
 	struct buf answer;
 	/* The id of the queue file that took the first post; 0 until then. */
 	uint64_t incarnation;
-	int64_t call_ms;   /* how long the last call with lines took */
-	bool is_uncertain; /* the failed call may have been carried out */
+	int64_t call_ms[2]; /* how long the last two calls with lines took */
+	bool is_uncertain;  /* the failed call may have been carried out */
 	bool has_warned;
 	/* Lines are sent with their arrival times. Off for a regular file. */
 	bool sends_times;
