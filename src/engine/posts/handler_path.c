@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define SHARED "/var/spool/seedpeer"
+#define GUARD SHARED ".guarded"
 #define FILE_MODE 0640
 #define LINKS_MAX 40 /* as in Linux */
 
@@ -39,7 +40,7 @@ static char *part_below_shared(char path[PATH_MAX])
 	char *rest = path + 1;
 	int links = 0;
 
-	if (stat(SHARED, &shared) != 0 || (shared.st_mode & 022) == 0)
+	if (stat(SHARED, &shared) != 0 || access(GUARD, F_OK) != 0)
 		return NULL;
 	while (*rest != '\0') {
 		char *end = strchrnul(rest, '/');

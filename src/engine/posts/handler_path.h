@@ -3,8 +3,11 @@
  * The package lets the daemon's group remove files in /var/spool/seedpeer. So
  * that group can also put a link there, which would lead the daemon's writes
  * into its own state, logs or key. Below that folder, no link is used. Links
- * elsewhere are followed, and so are all links if only its owner can write to
- * the folder. Callable from any thread. */
+ * elsewhere are followed.
+ *
+ * The rule applies only if /var/spool/seedpeer.guarded exists. The package
+ * creates that file with the folder, so links in a folder that an administrator
+ * made earlier keep working. Callable from any thread. */
 #ifndef POSTS_HANDLER_PATH_H
 #define POSTS_HANDLER_PATH_H
 

@@ -23,6 +23,8 @@ class SpoolingOffice(JournalHost):
         self.spool, self.own = self.directory / "spool/seedpeer", self.directory / "own"
         self.spool.mkdir(parents=True)
         self.spool.chmod(0o2770)
+        self.guard = self.spool.with_suffix(".guarded")
+        self.guard.touch()
         self.own.mkdir()
         (self.own / "file").write_bytes(OWN)
 
@@ -75,7 +77,7 @@ def test_a_link_from_elsewhere_leads_to_a_file_there_but_no_further(office):
     assert REFUSED in deliver(office, 1, 1, b"b") and office.is_unharmed()
 
 
-@pytest.mark.parametrize("place", ["elsewhere", "in a spool that only its owner can change"])
+@pytest.mark.parametrize("place", ["elsewhere", "in a spool that is not the package's"])
 def test_other_links_are_followed(office, place):
     """The path has a linked folder and a symbolic link, and ends at a hard link."""
     if place == "elsewhere":
@@ -84,7 +86,7 @@ def test_other_links_are_followed(office, place):
         folder.chmod(0o2770)
     else:
         folder, path = office.spool, SPOOL
-        folder.chmod(0o750)
+        office.guard.unlink()
     (folder / "here").symlink_to(".")
     (folder / "soft").symlink_to("hard")
     os.link(office.own / "file", folder / "hard")

@@ -248,7 +248,8 @@ def test_the_package_creates_the_spool_once_and_a_purge_leaves_its_files(net):
     spool = machine.root / "var/spool/seedpeer"
     spool.with_suffix(".dpkg-new").mkdir()  # left by an interrupted upgrade
     configure_package(machine, "0.15.0")
-    assert os.listdir(spool.parent) == ["seedpeer"] and spool.stat().st_mode & 0o7777 == 0o2770
+    assert sorted(os.listdir(spool.parent)) == ["seedpeer", "seedpeer.guarded"]
+    assert spool.stat().st_mode & 0o7777 == 0o2770
     spool.chmod(0o700)
     (machine.root / "etc/passwd").write_text("seedpeer:x:77:0::/:/bin/false\n")
     configure_package(machine, "0.16.0")
@@ -256,9 +257,10 @@ def test_the_package_creates_the_spool_once_and_a_purge_leaves_its_files(net):
     (spool / "readings").touch()
     assert "/var/spool/seedpeer remains" in machine.run("sh", "-s", "purge",
                                                         input=POSTRM.read_bytes())
+    assert spool.with_suffix(".guarded").exists()
     (spool / "readings").unlink()
     assert "/var/spool" not in machine.run("sh", "-s", "purge", input=POSTRM.read_bytes())
-    assert not spool.exists()
+    assert os.listdir(spool.parent) == []
 
 
 def test_an_upgrade_leaves_a_link_to_a_spool_that_is_not_mounted(net):
