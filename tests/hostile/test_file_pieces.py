@@ -121,3 +121,12 @@ def test_neither_a_namesake_nor_a_third_member_gets_a_byte(net):
     assert third.status()["store_messages"] == 0 and third.status()["bytes_in"] < MB / 4
     third.down()
     assert not has_stored(namesake, data) and not has_stored(third, data)
+
+
+def test_a_lost_file_touches_no_other_machines_partial_file_and_no_torn_line(office):
+    post = file_post(b"a", b"abcd")
+    (office.folder / ".lost").write_text("lacks sho")
+    send(office, 1, post, b"ab")
+    send(office, 1, post, b"", flags=LOST, sender="other")
+    assert [path.read_bytes() for path in office.partials()] == [b"ab"]
+    assert office.losses() == ["lacks sho", "lacks other/a"]

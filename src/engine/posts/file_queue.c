@@ -34,7 +34,8 @@ static sqlite3_stmt *select_waiting(struct spool *s, const char *order)
 
 /* Returns the number of a waiting post for the file, or 0. Only the newest post
  * with its name counts: after the contents A and B, another A must be sent, or
- * B would seem to be the latest. */
+ * B would seem to be the latest. A post of an earlier run does not count: after
+ * a restore, the collector's mark may have passed it without the file. */
 static long long find_same_file(struct spool *s, const struct post_file *f)
 {
 	sqlite3_stmt *select = select_waiting(s, "DESC");
@@ -47,7 +48,8 @@ static long long find_same_file(struct spool *s, const struct post_file *f)
 			strcmp(old.name, f->name) == 0;
 	(void)small_db_finish(&s->db, select);
 	found = found && strcmp(old.sha256, f->sha256) == 0 &&
-		old.size == f->size && !outbox_has_given_up(&s->id, r.seq);
+		old.size == f->size && r.run == s->run &&
+		!outbox_has_given_up(&s->id, r.seq);
 	return found ? r.seq : 0;
 }
 

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import time
 
 import procfs
@@ -142,3 +143,40 @@ def test_another_network_sets_the_copies_aside_with_their_queue(net):
     kept = [str(path.relative_to(shop.state)) for path in shop.state.rglob("*")
             if path.is_file() and path.read_bytes() == b"private" * 1000]
     assert len(kept) == 1 and "foreign" in kept[0]
+
+
+@pytest.mark.sanitize
+def test_a_copy_whose_post_is_damaged_is_set_aside(net):
+    shop, office = shop_and_office(net)
+    office.down()
+    files = {f"{letter}.tar": os.urandom(1000) for letter in "abc"}
+    for name, data in files.items():
+        shop.post(name, data)
+    shop.down()
+    queue, = shop.state.glob("posts,*queue.db")
+    queue.write_bytes(queue.read_bytes().replace(b" c.tar", b" x.tar"))
+    shop.up().process.wait_log(r"its content is in \S+queue.db.damaged-1.outbox/3")
+    rescued, = shop.state.glob("*.outbox/*")
+    assert rescued.read_bytes() == files.pop("c.tar")
+    office.up()
+    shop.wait_status(posts_waiting=0)
+    assert office.arrived() == hashes(files)
+
+
+def test_a_restored_sender_does_not_take_a_skipped_post_for_a_new_one(net):
+    shop, office = shop_and_office(net)
+    office.down()
+    shop.post("a", b"data")
+    shop.down()
+    snapshot = shutil.copytree(shop.state, shop.directory / "snapshot")
+    assert shop.up().change("skip reports/ office") == 0
+    office.up()
+    shop.wait_status(posts_waiting=0)
+    for host in office, shop:
+        host.down()
+    shutil.rmtree(shop.state)
+    snapshot.rename(shop.state)
+    post = shop.up().start_post("a", None, *CONFIRM)
+    shop.wait_status(posts_waiting=2)
+    office.up()
+    assert post.wait(90) == 0 and office.arrived() == hashes({"a": b"data"})

@@ -110,12 +110,36 @@ TEST(the_lacking_bytes_follow_the_mark_unless_there_are_none)
 TEST(a_name_is_one_visible_component_of_a_path)
 {
 	static const char *const good[] = {
-		"a", "15:07.jpg", "M\xc3\xa4rz 4", "a..", " ", "\xc2\xa0",
+		"a",
+		"15:07.jpg",
+		"M\xc3\xa4rz 4",
+		"a..",
+		" ",
+		"\xc2\xa0",
+		"\xe2\x80\xa7",
+		"\xe2\x80\xaf",
+		"\xe2\x82\xac",
 	};
 	static const char *const bad[] = {
-		"",      ".",    "..",       ".profile", "-rf",
-		"a/b",   "/",    "a\n",      "\x1b[2J",  "\x7f",
-		"a\xc2", "\xff", "\xc2\x9b", "\xc0\xaf", "\xed\xa0\x80",
+		"",
+		".",
+		"..",
+		".profile",
+		"-rf",
+		"a/b",
+		"/",
+		"a\n",
+		"\x1b[2J",
+		"\x7f",
+		"a\xc2",
+		"\xff",
+		"\xc2\x9b",
+		"a\xe2\x80\xa8",
+		"\xe2\x80\xae",
+		"\xe2\x81\xa6",
+		"\xe2\x81\xa9",
+		"\xc0\xaf",
+		"\xed\xa0\x80",
 	};
 	char longest[POST_FILE_NAME_MAX + 1];
 
