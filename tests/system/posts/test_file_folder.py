@@ -204,3 +204,12 @@ def test_the_wrong_kind_waits_and_holds_up_nothing(net):
     assert shop.run("post", "log", "21.5", "--machine=office", *CONFIRM).returncode == 0
     assert (office.arrived(), collected(office)) == (hashes({"b": b"y"}), ["21.5"])
     assert shop.queues() == {"log/": 1, "reports": 1, "reports/": 0, "log": 0}
+
+
+@pytest.mark.parametrize("program", ["folder:import", "folder:/import -v"])
+def test_only_one_word_with_an_absolute_path_names_a_folder(net, program):
+    """Anything else was a program before there were folders, so the daemon must start."""
+    net.start_seeds(1)
+    office = ReportHost(net, "office")
+    office.set(**{"queries__post/reports": program})
+    assert "post/reports cannot start" in office.up().findings()
