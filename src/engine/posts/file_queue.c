@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Half of the 30 s within which the manual says that copies are deleted. */
+/* Copies that are no longer needed are deleted within twice this time. */
 #define SWEEP_MS 15000
 #define UNREADABLE                                                          \
 	"a file's copy cannot be read; 'to posts skip' gives up the first " \

@@ -102,7 +102,7 @@ back_up_at_night() {
 	start_the_timer alpha 2 hourly
 	on alpha 'systemctl stop backups.timer'
 	as_ann "! ls -A $SPOOL/backups/shop17 | grep ."
-	as_ann 'tar -xzOf backups/shop17/till-????-??-??.tar.gz' | cmp - "$WORK/shop17/srv/till/sales"
+	as_ann 'tar -xzOf shop-backups/shop17/till-????-??-??.tar.gz' | cmp - "$WORK/shop17/srv/till/sales"
 }
 
 # The advice of docs/shippers.md. The tool takes 3 s to stop, and then posts its last data.

@@ -43,6 +43,7 @@ def test_what_is_not_one_regular_file_with_a_good_name_is_refused(net):
         said = shop.post(f"./{name}", b"x", status=1)
         assert "200 bytes" in said and said[:-1].isprintable()
     shop.post("a.pdf", b"x", "b.pdf", status=2)
+    shop.post("a.pdf", b"x", "--file=a.pdf", status=2)
     assert (shop.queues(), shop.copies()) == ({}, {})
 
 
