@@ -76,6 +76,7 @@ def test_a_skip_gives_up_only_the_first_file(net):
     assert shop.change("skip reports/ office") == 1
 
 
+@pytest.mark.root  # only root may read the counters of a daemon
 @pytest.mark.parametrize("killed", ["shop", "office"])
 def test_a_transfer_resumes_after_a_kill(net, killed):
     (shop, office), data = shop_and_office(net, shims=True), os.urandom(6 * MB)
