@@ -43,7 +43,9 @@ static sync_function *find_next(const char *name, sync_function *ours)
 {
 	sync_function *first = dlsym(RTLD_DEFAULT, name);
 
-	return first != ours ? first : dlsym(RTLD_NEXT, name);
+	if (first != ours)
+		return first;
+	return dlsym(RTLD_NEXT, name);
 }
 
 __attribute__((constructor)) static void prepare(void)
