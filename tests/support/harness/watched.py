@@ -47,7 +47,8 @@ class Watched:
         self.function = condition.__func__ if isinstance(condition, MethodType) else condition
         with contextlib.suppress(Exception):  # a wait must not fail because of its report
             if isinstance(self.function, FunctionType):
-                self.code = noting_code(self.function.__code__)
+                self.code = noting_code(self.function.__code__,
+                                        self.function.__globals__["__file__"])
 
     def poll(self):
         self.notes = Notes()
@@ -98,9 +99,11 @@ def name_of(condition):
 
 
 @functools.cache
-def noting_code(code):
-    """Returns the code with notes, or None if it is not ours or differs from its source."""
-    path = Path(code.co_filename).resolve()
+def noting_code(code, file):
+    """Returns the code with notes, or None if it is not ours or differs from its source.
+
+    In a copy of the checkout, pytest's saved bytecode still names the original's file."""
+    path = Path(file).resolve()
     if TESTS not in path.parents:
         return None
     tree = ast.parse(path.read_bytes())
