@@ -341,8 +341,6 @@ EXPECTED["0.15.0"] = {
         "it looks for the new command `posts skip` in the old manual",
     "test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it":
         "it looks for the new metric post_bodies_refused in the old manual",
-    "test_command_line.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example":
-        "it looks for the new option `post --file` in the old manual",
 } | {
     f"test_completion.py::test_the_commands_for_queues_of_posts_are_offered[{shell}]":
         "the completion also offers the new command `posts skip`"
@@ -351,6 +349,9 @@ EXPECTED["0.15.0"] = {
 for version in "0.13.0", "0.14.0", "0.15.0":
     EXPECTED[version]["test_collector.py::test_names_and_data_stay_text"] = (
         "it sends a batch of version 2 as an unknown one, and the refusal now names that version")
+    EXPECTED[version][
+        "test_command_line.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example"
+    ] = "it looks for the new option `post --file` in the old manual"
 for differences in EXPECTED.values():
     for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
                  "test_who_only_publishes_asks_for_no_history"):

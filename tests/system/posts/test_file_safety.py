@@ -4,7 +4,7 @@ import os
 
 from file_posts import CONFIRM, MB, ReportHost, contents, hashes, sha256, shop_and_office
 from fixtures import preloaded
-from post_batches import answer, file_post, offer, piece
+from post_batches import LOST, answer, file_post, offer, piece
 
 OUTBOX = "/state/outbox/"
 
@@ -96,3 +96,5 @@ def test_a_file_that_has_begun_still_leaves_the_reserve(net):
     (disk / "filler").write_bytes(bytes(17 * MB))
     assert "room" in answer(offer(office, piece(1, post, b"y", 1)))
     assert contents(disk / "in") == {}
+    assert answer(offer(office, piece(1, post, b"", flags=LOST))) == (1, 1)  # this frees room
+    assert sorted(os.listdir(disk / "in")) == [".lost", "shop"]
