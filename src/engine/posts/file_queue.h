@@ -1,5 +1,5 @@
-/* What a queue of files does besides the work of any queue: it keeps a copy in
- * the outbox for each post, and adds a piece of that copy to each batch.
+/* A queue of files works like any queue. It also keeps a copy in the outbox for
+ * each post, and adds a piece of that copy to each batch.
  *
  * The caller has called post_queue_hold, unless a function needs posts.mu. A
  * failure of the disk sets q->spool.db.fault. */

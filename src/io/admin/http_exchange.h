@@ -22,8 +22,8 @@ struct http_exchange {
 	struct http_request request;
 	struct http_answer answer;
 	struct buf upload;
-	/* What the body counts toward HTTP_BULKS_MAX. It still counts after a
-	 * task has taken it over. */
+	/* The bytes of the body that count toward HTTP_BULKS_MAX. They still
+	 * count after a task has taken the body over. */
 	size_t bulk_bytes;
 	int64_t piece_us;       /* When the last piece of the body arrived. */
 	bool keep_alive_wanted; /* The client wants keep-alive. */
