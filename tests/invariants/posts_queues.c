@@ -23,7 +23,8 @@ static _Thread_local bool is_stopping;
 static _Thread_local const struct post_sender *self; /* NULL in other threads */
 /* The events of the current pass through the sender thread's loop. */
 static _Thread_local struct step_events {
-	bool has_outcome, lost_connection, has_ended, has_rival, was_urgent;
+	bool has_outcome, lost_connection, has_ended, was_urgent;
+	bool has_rival, is_shared;
 	unsigned accesses;
 	enum post_outcome outcome;
 	int64_t took_ms, probe_ms;
@@ -178,6 +179,7 @@ struct post_trip __wrap_post_measure_round_trip(struct post_delivery *d,
 
 	step.took_ms = trip.took_ms;
 	step.has_rival = post_queue_must_yield(self->queue);
+	step.is_shared = post_queue_shares_link(self->queue);
 	return trip;
 }
 
@@ -199,6 +201,7 @@ static void check_outcome(const struct post_sender *s, struct post_attempt a)
 		INVARIANT(!s->has_warned && !q->is_misaddressed);
 		INVARIANT(s->took_ms == step.took_ms);
 		INVARIANT(s->window.has_rival == step.has_rival);
+		INVARIANT(s->window.is_shared == step.is_shared);
 		INVARIANT(!a.had_posts || !s->size.offers_one);
 	} else {
 		INVARIANT(a.failed);

@@ -14,5 +14,7 @@ void post_queue_remove(struct post_queues *all, struct post_queue *q)
  * `q` must yield bandwidth. The first backlog does not yield: if all did, a
  * rise in network delay would shrink every window and stall all queues. */
 bool post_queue_must_yield(const struct post_queue *q);
+/* Returns whether any other queue is sending a backlog. */
+bool post_queue_shares_link(const struct post_queue *q);
 
 #endif

@@ -1,4 +1,4 @@
-/* Which of a daemon's queues must yield to another. */
+/* Which of a daemon's queues must yield to another, or share the link. */
 #include "engine/posts/sender.h"
 
 #include "core/posts/post_window.h"
@@ -22,4 +22,21 @@ TEST(only_the_first_moving_backlog_has_no_rival)
 	assert_true(post_queue_must_yield(&q[2]));
 	q[1].at.handled.bytes = 1;
 	assert_false(post_queue_must_yield(&q[2]));
+}
+
+TEST(a_queue_shares_the_link_with_an_earlier_or_later_backlog)
+{
+	static struct post_queues all;
+	static struct post_queue last = { .all = &all },
+				 first = { .all = &all, .next = &last };
+
+	all.first = &first;
+	first.outcome = last.outcome = POST_ANSWERED;
+	first.at.last.bytes = POST_WINDOW_FIRST;
+	assert_false(post_queue_shares_link(&first));
+	assert_true(post_queue_shares_link(&last));
+	last.transfer.lacking = POST_WINDOW_FIRST;
+	assert_true(post_queue_shares_link(&first));
+	last.outcome = POST_ABSENT;
+	assert_false(post_queue_shares_link(&first));
 }

@@ -2,6 +2,8 @@
 
 #include "test.h"
 
+#include <sys/param.h>
+
 TEST(the_limit_is_what_the_line_answers_in_time)
 {
 	static const struct {
@@ -116,4 +118,165 @@ TEST(flights_are_bounded_and_end_in_order)
 	w.limit = 2000;
 	post_window_reset(&w);
 	assert_int_equal(w.limit, 2000);
+}
+
+/* --- splitting the window --- */
+
+/* Returns a window that has the given limit after the answer t, unless the line
+ * is clear. */
+static struct post_window window_after(size_t limit, struct post_trip t,
+				       bool is_shared)
+{
+	int64_t span_ms = t.rtt_ms + 250;
+	struct post_window w = { .limit = limit, .is_shared = is_shared };
+
+	post_window_adapt(
+		&w,
+		(size_t)howmany((int64_t)(limit - 1024) * t.took_ms, span_ms),
+		t);
+	return w;
+}
+
+TEST(a_saturated_line_gets_a_further_batch_for_each_200_ms_of_its_round_trip)
+{
+	static const struct {
+		const char *name;
+		size_t limit;
+		struct post_trip trip;
+		size_t batch;
+	} rows[] = {
+		{ "near", 60000, { 260, 10, 100 }, 60000 },
+		{ "no round trip", 60000, { 250, 0, 100 }, 60000 },
+		{ "distant", 60000, { 261, 11, 100 }, 30000 },
+		{ "200 ms", 60000, { 460, 210, 100 }, 30000 },
+		{ "over 200 ms", 60000, { 461, 211, 100 }, 20000 },
+		{ "satellite", 70000, { 1450, 1200, 100 }, 10000 },
+		{ "fast", 500000, { 400, 150, 100 }, 65536 },
+		/* No split makes a batch smaller than 6 KiB. */
+		{ "tiny", 3000, { 800, 550, 100 }, 3000 },
+		{ "too small", 12287, { 800, 550, 100 }, 12287 },
+		{ "two batches", 12288, { 800, 550, 100 }, 6144 },
+		{ "three batches", 18432, { 800, 550, 100 }, 6144 },
+		/* After a late answer, 12 KiB is the least. */
+		{ "nearly late", 24576, { 999, 550, 100 }, 6144 },
+		{ "late", 24576, { 1000, 550, 100 }, 12288 },
+		{ "late and small", 24575, { 1000, 550, 100 }, 24575 },
+		{ "nearly far later", 60000, { 1599, 550, 100 }, 15000 },
+		{ "far later", 60000, { 1600, 550, 100 }, 60000 },
+	};
+
+	EACH_NAMED_ROW (i, rows) {
+		struct post_window w =
+			window_after(rows[i].limit, rows[i].trip, false);
+
+		assert_int_equal(w.limit, rows[i].limit);
+		assert_int_equal(post_window_batch_bytes(&w), rows[i].batch);
+	}
+}
+
+static const struct post_trip SATURATED = { 800, 550, 100 };
+
+TEST(a_clear_line_ends_the_split)
+{
+	struct post_window w = window_after(40000, SATURATED, false);
+
+	assert_int_equal(post_window_batch_bytes(&w), 10000);
+	post_window_adapt(&w, 100, (struct post_trip){ 800, 550, 99 });
+	assert_int_equal(post_window_batch_bytes(&w), 40000);
+}
+
+TEST(the_delay_of_other_traffic_causes_no_split)
+{
+	struct post_window w = { .limit = 40000, .foreign_ms = 100 };
+
+	post_window_adapt(&w, 100, SATURATED);
+	assert_int_equal(post_window_batch_bytes(&w), 40000);
+}
+
+TEST(another_backlog_prevents_the_split)
+{
+	struct post_window w = window_after(40000, SATURATED, true);
+
+	assert_int_equal(post_window_batch_bytes(&w), 40000);
+}
+
+TEST(a_reset_ends_the_split)
+{
+	struct post_window w = window_after(40000, SATURATED, false);
+
+	post_window_reset(&w);
+	assert_int_equal(post_window_batch_bytes(&w), 40000);
+}
+
+TEST(a_split_window_is_open_while_half_of_its_smaller_batch_fits)
+{
+	struct post_window w = window_after(40000, SATURATED, false);
+
+	post_window_add(&w,
+			(struct post_flight){ .newest = 9, .bytes = 35000 });
+	assert_true(post_window_is_open(&w));
+	post_window_add(&w, (struct post_flight){ .newest = 9, .bytes = 1 });
+	assert_false(post_window_is_open(&w));
+}
+
+/* A line with a deep buffer, on a virtual clock. */
+struct thin_line {
+	int64_t bytes_per_ms, rtt_ms;
+	int64_t now_ms, free_ms; /* it has sent everything at free_ms */
+	int64_t busy_ms, longest_queue_ms;
+	int64_t sent_ms[POST_FLIGHTS_MAX]; /* when each flight has left it */
+};
+
+static void send_over_line(struct thin_line *l, struct post_window *w)
+{
+	size_t bytes = post_window_batch_bytes(w);
+	int64_t ms = (int64_t)bytes / l->bytes_per_ms;
+
+	l->free_ms = MAX(l->free_ms, l->now_ms) + ms;
+	l->sent_ms[(w->oldest + w->count) % POST_FLIGHTS_MAX] = l->free_ms;
+	l->busy_ms += ms;
+	l->longest_queue_ms = MAX(l->longest_queue_ms, l->free_ms - l->now_ms);
+	post_window_add(w, (struct post_flight){ l->now_ms, .newest = 1,
+						 .bytes = bytes });
+}
+
+static void send_backlog_until(struct thin_line *l, struct post_window *w,
+			       int64_t end_ms)
+{
+	while (l->now_ms < end_ms) {
+		struct post_flight f;
+		int64_t sent_ms;
+
+		while (w->count == 0 || post_window_is_open(w))
+			send_over_line(l, w);
+		sent_ms = l->sent_ms[w->oldest];
+		f = post_window_take_oldest(w);
+		l->now_ms = sent_ms + l->rtt_ms;
+		post_window_adapt(w, f.unanswered,
+				  (struct post_trip){ l->now_ms - f.began_ms,
+						      l->rtt_ms,
+						      sent_ms - f.began_ms });
+	}
+}
+
+TEST(a_backlog_keeps_a_thin_line_busy_and_its_queue_short)
+{
+	static const struct {
+		int64_t bytes_per_ms, rtt_ms;
+	} rows[] = {
+		{ 250, 150 }, { 125, 300 }, { 64, 150 },
+		{ 64, 600 },  { 64, 1200 },
+	};
+
+	EACH_ROW (i, rows) {
+		struct post_window w = { .limit = POST_WINDOW_FIRST };
+		struct thin_line l = { .bytes_per_ms = rows[i].bytes_per_ms,
+				       .rtt_ms = rows[i].rtt_ms };
+
+		send_backlog_until(&l, &w, 30000);
+		l.busy_ms = l.longest_queue_ms = 0;
+		send_backlog_until(&l, &w, 130000);
+		assert_compare(l.busy_ms, >, 90000);
+		assert_compare(l.longest_queue_ms, <, 600);
+	}
 }
