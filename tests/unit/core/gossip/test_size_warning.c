@@ -10,6 +10,7 @@ static struct fixture *after(const char *story)
 	f->config.gossip.keeps_all = true;
 	start_with_ages(f);
 	f->node->n.links[0].inquires = f->node->n.links[1].inquires = true;
+	f->node->g.links[0].asked_history = true; /* no small first window */
 	play(f, "size 10; %s", story);
 	return f;
 }
@@ -301,13 +302,13 @@ TEST(full_map_merges_the_closest_pair_unless_a_stretch_has_passed)
 
 TEST(room_ahead_counts_from_a_jump_within_a_wide_request)
 {
-	for (uint64_t seq = 896; seq <= 897; seq++) {
+	for (uint64_t seq = 716; seq <= 717; seq++) {
 		struct fixture *f =
 			after("rtt 0 200; 0 holds a1-9000; pass 200");
 
-		play(f, "0 sends a1-256 recovery together; ask 0 a257-896");
+		play(f, "0 sends a1-256 recovery together; ask 0 a257-716");
 		warn(f, 1, seq, 32768);
-		play(f, "1 holds a1-9000; owes 1 %d", seq == 896 ? 92 : 96);
+		play(f, "1 holds a1-9000; owes 1 %d", seq == 716 ? 93 : 96);
 		fixture_free(f);
 	}
 }
@@ -317,18 +318,18 @@ TEST(jump_beyond_a_wide_request_leaves_it_in_order)
 {
 	struct fixture *f = after("rtt 0 200; 0 holds a1-9000; pass 200");
 
-	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-896");
+	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-716");
 	warn(f, 1, 4000, 32768);
-	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a897-1152");
+	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a717-972");
 }
 
 TEST(stretch_before_a_wide_request_leaves_it_in_order)
 {
 	struct fixture *f = after("rtt 0 200; 0 holds a1-9000; pass 200");
 
-	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-896");
+	play(f, "size 1300; 0 sends a1-256 recovery together; ask 0 a257-716");
 	warn_of(f, 1, (struct size_stretch){ 1, 256, 32768 });
-	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a897-1152");
+	play_all(f, "0 holds b1 c1 d1; 1 holds a1-9000; ask 1 a717-972");
 }
 
 TEST(warning_limits_a_run_that_awaits_an_earlier_one)
