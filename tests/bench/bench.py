@@ -8,7 +8,7 @@ usage: bench.py --bin DIR --yards DIR [OPTION]...
   --rounds N        how often everything is measured; medians count (5)
   --quick           one round and small sizes: does it work?
   --only ROW,...    some groups of rows: {groups};
-                    library and traffic select all rows that begin so
+                    library, long-line and traffic select all rows that begin so
   --out DIR         for bench.json, bench.svg and bench.txt (build/bench)
   --against DIR     other programs, in turns with those of --bin: one more column
   --system NAME=COMMAND, --boot NAME=COMMAND
@@ -31,6 +31,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import calls
+import clusters
 import costs
 import deployment
 import distant_calls
@@ -46,6 +47,7 @@ import report
 import rows
 import shops
 import systems
+import thin_line
 import updates
 import values
 import wear
@@ -59,10 +61,10 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "query": calls.query, "distant-query": distant_calls.query, "numbered": calls.numbered,
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
-          "long-line": long_line.long_line, "posts": readings.posts,
-          "post-backlog": readings.backlog,
+          **long_line.ROWS, "posts": readings.posts, "post-backlog": readings.backlog,
+          "thin-line": thin_line.thin_line,
           **library.ROWS, **wire_bytes.ROWS}
-FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
+FAMILIES = {"library": library.ROWS, "long-line": long_line.ROWS, "traffic": wire_bytes.ROWS}
 
 
 def options(argv):
@@ -173,7 +175,7 @@ class Suite:
 def run(given):
     """(rows, everything that was measured)"""
     suite = Suite(given)
-    facts = machine.facts()
+    facts = {**machine.facts(), "nats": clusters.nats_version()}
     results = suite.measure() if suite.jobs else []
     table, beside = suite.table(results), {}
     for name, measure in EXTRAS.items():
@@ -198,7 +200,7 @@ def main(argv):
     prepare()
     table, raw = run(given)
     report.write(given.out, table, raw)
-    print(report.table(table, bool(given.against)))
+    print(report.text(table, raw))
     if given.quick:
         print("quick: it works, or not; sizes are too small to say how well")
     for text in raw["failures"]:

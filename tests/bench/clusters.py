@@ -22,6 +22,13 @@ NATS_SERVER = shutil.which("nats-server") or shutil.which("/usr/sbin/nats-server
 ETCD = shutil.which("etcd")
 
 
+def nats_version() -> str | None:
+    """Returns the version of the installed server, such as "2.15.1"."""
+    if not NATS_SERVER:
+        return None
+    return subprocess.check_output([NATS_SERVER, "-v"], text=True).split()[-1].lstrip("v")
+
+
 def batches(pairs, size):
     return (pairs[at:at + size] for at in range(0, len(pairs), size))
 

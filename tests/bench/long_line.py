@@ -2,12 +2,15 @@
 
 It is behind NAT, and the network has three servers. The references are an rsync daemon without
 encryption, and a NATS leaf node that mirrors a stream over TLS. Each time includes starting and
-connecting the distant program, except for the import, the backlog and our folder, which is timed
-from its upload until it is installed. Every job has a new network.
+connecting the distant program, except for the import, the backlog, our posted file, and our folder,
+which is timed from its upload until it is installed. Every job has a new network.
+
+Messages and values are JSON, because NATS compresses its link. Files are random, like pictures.
 """
 
 import json
 import os
+import random
 import shutil
 import subprocess
 import tempfile
@@ -18,6 +21,7 @@ from contextlib import closing, contextmanager
 from functools import partial
 from http.client import HTTPConnection
 from pathlib import Path
+from typing import NamedTuple
 
 from clusters import NATS_SERVER, Cluster, JetStream
 from distant_calls import OFFICE, ROUND_TRIP_MS, SHOP, Leaf
@@ -26,21 +30,43 @@ from network import Failed
 from rows import Row
 
 FAR = 3  # our distant machine; the servers come before it
-MBIT, FILE_BYTES, PICTURE_BYTES, DATA_BYTES = 40, 20_000, 200_000, 100
+FILE_BYTES, PICTURE_BYTES, DATA_BYTES = 20_000, 200_000, 100
 QUICK_DIVISOR = 50
 Figures = dict[str, float]  # by unit
 
 
+class Line(NamedTuple):
+    mbit: int  # in each direction
+    queue_ms: int  # a packet that would wait longer is dropped
+
+
+LONG = Line(40, ROUND_TRIP_MS)
+
+
 @contextmanager
-def timed() -> Iterator[Figures]:
+def timed(line_bytes: Callable[[], int] | None = None) -> Iterator[Figures]:
+    """Measures the seconds of a block and, if it is given a line's counter, the megabytes."""
     figures: Figures = {}
-    begin = time.monotonic()
+    before, begin = line_bytes() if line_bytes else 0, time.monotonic()
     yield figures
     figures["s"] = time.monotonic() - begin
+    if line_bytes:
+        figures["MB"] = (line_bytes() - before) / 1e6
 
 
 def texts(count: int) -> list[str]:
-    return [os.urandom(DATA_BYTES // 2).hex() for _ in range(count)]
+    """Returns a till's sales of 500 articles, each as JSON of DATA_BYTES. They never vary."""
+    chance = random.Random(1)
+    names = ["".join(chance.choices("aaeeiioulmnrstbdgk", k=9)) for _ in range(500)]
+
+    def sale(second: int) -> str:
+        article = chance.randrange(len(names))
+        return (f'{{"id":"{chance.getrandbits(32):08x}","time":{1_800_000_000 + second},'
+                f'"till":{chance.randint(1, 4)},"sku":{4_000_000 + 37 * article},'
+                f'"name":"{names[article]}","count":{chance.randint(1, 4)},'
+                f'"price":{chance.uniform(1, 9.99):.2f}}}')
+
+    return list(map(sale, range(count)))
 
 
 def make_files(folder: Path, count: int, size: int = FILE_BYTES) -> list[Path]:
@@ -60,6 +86,7 @@ def run(cluster: Cluster, argv: list, text: str = "") -> bytes:
 
 class Ours(Upload):
     far = FAR
+    handler = common_settings = far_settings = ""
 
     def __init__(self, directory: Path, hosts: namespaces.Hosts, given: Namespace) -> None:
         prefixes = [*map(hosts.prefix, range(FAR)), hosts.add_behind(FAR)]
@@ -69,6 +96,15 @@ class Ours(Upload):
 
     def address(self, i: int) -> str:
         return "0.0.0.0"
+
+    def configure(self, i: int) -> None:
+        super().configure(i)
+        own = {0: f"[queries]\n{self.handler.format(self.directory)}\n", FAR: self.far_settings}
+        with (self.directory / f"host{i}.ini").open("a") as file:
+            file.write(self.common_settings + own.get(i, ""))
+
+    def line_bytes(self) -> int:
+        return self.network.line_bytes(FAR)
 
     def peer(self, i: int, *words: str | Path, text: str = "") -> bytes:
         return run(self, self.command(i, *words), text)
@@ -102,7 +138,7 @@ class Ours(Upload):
 
     def fetch(self, field: str, count: int) -> Figures:
         self.await_figure(field, count, *self.servers)
-        with timed() as figures:
+        with timed(self.line_bytes) as figures:
             self.start_daemon(FAR)
             self.await_figure(field, count, FAR)
         return figures
@@ -162,6 +198,19 @@ class Ours(Upload):
         return {**figures, "MB": (self.network.line_counters(FAR)[1] - before) / 1e6}
 
 
+class PostedFile(Ours):
+    handler = "post/reports = folder:{}/reports"
+
+    def post(self, megabytes: int) -> Figures:
+        path, = make_files(self.directory / "source", 1, megabytes * 10**6)
+        (self.directory / "reports").mkdir()
+        self.join()
+        with timed(self.line_bytes) as figures:
+            self.peer(FAR, "post", "reports", "--file", path, "--machine", "host0", "--confirm")
+        run(self, ["diff", "-r", "source", f"reports/host{FAR}"])
+        return figures
+
+
 class FarRsync(Cluster):
     far, title = SHOP, "rsync"
 
@@ -173,7 +222,8 @@ class FarRsync(Cluster):
         log = self.directory / "log"
         self.directory.chmod(0o755)  # the daemon reads as another user
         (self.directory / "config").write_text(
-            f"log file = {log}\nreverse lookup = false\n[source]\npath = {self.directory}/source\n")
+            f"log file = {log}\nreverse lookup = false\n[source]\npath = {self.directory}/source\n"
+            f"[reports]\npath = {self.directory}/reports\nread only = false\nuid = 0\ngid = 0\n")
         self.spawn([*self.hosts.prefix(OFFICE), "rsync", "--config=config", "--daemon",
                     "--no-detach"])
         self.wait(lambda: log.exists() and "listening" in log.read_text(), "rsync")
@@ -184,6 +234,15 @@ class FarRsync(Cluster):
             run(self, [*self.hosts.prefix(SHOP), "rsync", "-r", "--fsync",
                        f"rsync://{self.hosts.address(OFFICE)}/source/", "copy"])
         run(self, ["diff", "-r", "source", "copy"])
+        return figures
+
+    def push(self, megabytes: int) -> Figures:
+        path, = make_files(self.directory / "source", 1, megabytes * 10**6)
+        (self.directory / "reports").mkdir()
+        with timed(partial(self.hosts.line_bytes, SHOP)) as figures:
+            run(self, [*self.hosts.prefix(SHOP), "rsync", "--fsync", path,
+                       f"rsync://{self.hosts.address(OFFICE)}/reports/"])
+        run(self, ["diff", "-r", "source", "reports"])
         return figures
 
 
@@ -208,7 +267,7 @@ class Mirror(Leaf):
         hub.request("STREAM.CREATE.b", subjects=["key.*"], **stream)
         hub.publish(PORT, [(f"key.{i * keyed}", data) for i, data in enumerate(texts(count))])
         api = f"$JS.host{OFFICE}.API"
-        with timed() as figures:
+        with timed(partial(self.hosts.line_bytes, SHOP)) as figures:
             self.start_server(SHOP)
             # A mirror that finds no route to its source would pause for seconds.
             self.wait(lambda: api in self.routes(SHOP), "the leaf's link")
@@ -219,47 +278,52 @@ class Mirror(Leaf):
         return figures
 
 
-# Each job has a count, a title, our load, and the reference with its load.
-JOBS = ((100, "small files", Ours.files, FarRsync, FarRsync.fetch),
-        (200, "pictures in a folder", Ours.folder, FarRsync,
-         partial(FarRsync.fetch, size=PICTURE_BYTES)),
-        (100_000, "missed messages", Ours.messages, Mirror, Mirror.fetch),
-        (20_000, "values", Ours.values, Mirror, partial(Mirror.fetch, keyed=True)),
-        (20_000, "owned values", partial(Ours.values, owned=True), None, None),
-        (20_000, "owned values, imported and confirmed", Ours.confirmed_import, None, None),
-        (50_000, "queued messages, up the line", Ours.backlog, None, None))
+# Each job has a count, a title, our network with its load, and the reference with its load.
+JOBS = {"files": (100, "small files", Ours, Ours.files, FarRsync, FarRsync.fetch),
+        "folder": (200, "pictures in a folder", Ours, Ours.folder, FarRsync,
+                   partial(FarRsync.fetch, size=PICTURE_BYTES)),
+        "post": (50, "MB in a posted file", PostedFile, PostedFile.post, FarRsync, FarRsync.push),
+        "messages": (100_000, "missed messages", Ours, Ours.messages, Mirror, Mirror.fetch),
+        "values": (20_000, "values", Ours, Ours.values, Mirror, partial(Mirror.fetch, keyed=True)),
+        "owned": (20_000, "owned values", Ours, partial(Ours.values, owned=True), None, None),
+        "import": (20_000, "owned values, imported and confirmed", Ours, Ours.confirmed_import,
+                   None, None),
+        "queued": (50_000, "queued messages, up the line", Ours, Ours.backlog, None, None)}
 
 
-def measure(system: type, load: Callable[..., Figures], count: int, given: Namespace) -> Figures:
+def measure(system: type, load: Callable[..., Figures], count: int, given: Namespace,
+            line: Line = LONG) -> Figures:
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, \
             namespaces.Hosts(FAR + 1) as hosts, \
             closing(system(Path(directory), hosts, given)) as cluster:
-        rate, in_flight = f"{MBIT}mbit", MBIT * 125 * ROUND_TRIP_MS
-        hosts.limit_line(cluster.far, rate, rate, queue=in_flight)
+        rate = f"{line.mbit}mbit"
+        hosts.limit_line(cluster.far, rate, rate, queue=line.mbit * 125 * line.queue_ms)
         hosts.delay_line(cluster.far, ROUND_TRIP_MS / 2, 0)
         cluster.start()
         return load(cluster, count)
 
 
-def long_line(given: Namespace) -> tuple[list[Row], dict]:
-    """Returns the rows, and the figures of all rounds."""
+def long_line(name: str, given: Namespace) -> tuple[list[Row], dict]:
+    """Returns the rows of one job, and the figures of all rounds."""
+    size, job, system, load, other, other_load = JOBS[name]
+    count = size // QUICK_DIVISOR if given.quick else size
+    title = f"long line: {count:,} {job}"
     obstacle = namespaces.why_not()
     if obstacle or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
-        return [Row("long-line", "long line", "", None, note=obstacle or "needs /dev/net/tun")], {}
+        return [Row("long-line", title, "", None, note=obstacle or "needs /dev/net/tun")], {}
     # In a user namespace, rsync cannot switch to its unprivileged user.
     installed = {FarRsync: shutil.which("rsync") and Path("/").owner() == "root",
                  Mirror: NATS_SERVER}
-    rows, results = [], {}
-    for size, job, load, other, other_load in JOBS:
-        count = size // QUICK_DIVISOR if given.quick else size
-        ours, theirs = results[job] = [], []
-        for _ in range(given.rounds):
-            ours.append(measure(Ours, load, count, given))
-            if installed.get(other):
-                theirs.append(measure(other, other_load, count, given))
-        title = f"long line: {count:,} {job}"
-        if other:
-            title += f" / {other.title}{'' if theirs else ' (not run)'}"
-        rows += [Row("long-line", title, unit, None, values=[one[unit] for one in ours],
-                     references=[one[unit] for one in theirs]) for unit in ours[0]]
-    return rows, results
+    ours, theirs = [], []
+    for _ in range(given.rounds):
+        ours.append(measure(system, load, count, given))
+        if installed.get(other):
+            theirs.append(measure(other, other_load, count, given))
+    if other:
+        title += f" / {other.title}{'' if theirs else ' (not run)'}"
+    return [Row("long-line", title, unit, None, values=[one[unit] for one in ours],
+                references=[one[unit] for one in theirs])
+            for unit in ours[0]], {"ours": ours, "reference": theirs}
+
+
+ROWS = {f"long-line-{name}": partial(long_line, name) for name in JOBS}

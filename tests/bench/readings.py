@@ -59,14 +59,7 @@ def reading(second: int) -> str:
 class PostedReadings(Ours):
     title, folder, template = "default", f"host{FAR}", "{}\n"
     warm_seconds = 420  # a new daemon rotates its links, and logs every ping
-    common_settings = sender_settings = ""
-
-    def configure(self, i: int) -> None:
-        super().configure(i)
-        own = {0: f"[queries]\npost/readings = file:{self.directory}/readings\n",
-               FAR: self.sender_settings}
-        with (self.directory / f"host{i}.ini").open("a") as file:
-            file.write(self.common_settings + own.get(i, ""))
+    handler = "post/readings = file:{}/readings"
 
     def prepare_writer(self) -> list:
         (self.directory / "readings").touch()
@@ -89,20 +82,19 @@ class PostedReadings(Ours):
         records, path = list(map(reading, range(count))), self.directory / "readings"
         path.touch()
         self.queue_offline(records)
-        before, arrived = self.network.line_bytes(FAR), 0
-        with path.open("rb") as file, timed() as figures:
+        arrived = 0
+        with path.open("rb") as file, timed(self.line_bytes) as figures:
             self.start_daemon(FAR)
             while arrived < count:
                 time.sleep(0.05)
                 arrived += self.wait(file.read, "more posts").count(b"\n")
-        figures["MB"] = (self.network.line_bytes(FAR) - before) / 1e6
         if [json.loads(line)["data"] for line in path.read_bytes().splitlines()] != records:
             raise Failed("the posts did not arrive once and in order")
         return figures
 
 
 class Compressed(PostedReadings):
-    title, sender_settings = "compressed", "[store]\ncompress = yes\n"
+    title, far_settings = "compressed", "[store]\ncompress = yes\n"
 
 
 class Metered(PostedReadings):
@@ -148,12 +140,11 @@ class SourcedStream(Mirror):
         leaf.wait()
         self.wait(lambda: f"$JS.host{SHOP}.API" not in self.routes(OFFICE), "the leaf's end")
         (self.directory / f"{SHOP}.log").unlink()  # it says that the server is ready
-        before = self.hosts.line_bytes(SHOP)
-        with timed() as figures:
+        with timed(lambda: self.hosts.line_bytes(SHOP)) as figures:
             self.start_server(SHOP)
             self.collect()
             self.wait(lambda: self.arrived() == count, "each record, once")
-        return {**figures, "MB": (self.hosts.line_bytes(SHOP) - before) / 1e6}
+        return figures
 
 
 DAILY = PostedReadings, Metered, MeteredCompressed

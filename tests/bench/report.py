@@ -32,6 +32,15 @@ def table(rows, against=False):
         for i, (text, width) in enumerate(zip(line, widths))).rstrip() for line in lines)
 
 
+def _nats(facts, before):
+    return f"{before}NATS {facts['nats']}" if facts.get("nats") else ""
+
+
+def text(rows, raw):
+    """The table, and below it the version of NATS if that is installed."""
+    return table(rows, bool(raw["against"])) + _nats(raw["machine"], "\n\n")
+
+
 # --- figures ---------------------------------------------------------------------
 
 
@@ -78,7 +87,8 @@ def chart(rows, facts):
     shown = [row for row in rows if row.value and figures.median(row.references)]
     height = TOP + LANE * len(shown) + 10
     lanes = "\n".join(_lane(row, TOP + LANE * i) for i, row in enumerate(shown))
-    machine = escape(f"{facts.get('cpu', '')}, {facts.get('cores', '')} cores; medians")
+    machine = escape(f"{facts.get('cpu', '')}, {facts.get('cores', '')} cores; medians"
+                     + _nats(facts, "; "))
     return f"""<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" \
 width="{WIDTH}" height="{height}" role="img" aria-label="Measured beside its yardsticks">
 <style>{STYLE}</style>
@@ -95,7 +105,7 @@ width="{WIDTH}" height="{height}" role="img" aria-label="Measured beside its yar
 def write(directory, rows, raw):
     out = Path(directory)
     out.mkdir(parents=True, exist_ok=True)
-    text = json.dumps(as_json(rows, raw), indent=1) + "\n"
-    (out / "bench.json").write_text(text, encoding="utf-8")
+    everything = json.dumps(as_json(rows, raw), indent=1) + "\n"
+    (out / "bench.json").write_text(everything, encoding="utf-8")
     (out / "bench.svg").write_text(chart(rows, raw["machine"]), encoding="utf-8")
-    (out / "bench.txt").write_text(table(rows, bool(raw["against"])) + "\n", encoding="utf-8")
+    (out / "bench.txt").write_text(text(rows, raw) + "\n", encoding="utf-8")

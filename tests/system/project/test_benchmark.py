@@ -147,14 +147,56 @@ def test_the_rows_of_slow_lines_are_measured(tmp_path, group, count):
 
 @pytest.mark.slow
 @pytest.mark.hosts
-def test_the_long_line_counts_at_least_one_copy_of_a_backlog(monkeypatch, tmp_path):
-    monkeypatch.setattr(bench.long_line, "JOBS", bench.long_line.JOBS[-1:])
+def test_the_long_line_counts_at_least_one_copy_of_a_backlog(tmp_path):
     table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only",
-                                          "long-line", "--out", str(tmp_path)]))
+                                          "long-line-queued", "--out", str(tmp_path)]))
     assert raw["failures"] == []
     if table[0].note:
         pytest.skip(table[0].note)
     assert [row.unit for row in table] == ["s", "MB"] and table[1].value > 0.1
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_a_posted_file_crosses_the_long_line_once(tmp_path):
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only",
+                                          "long-line-post", "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    if table[0].note:
+        pytest.skip(table[0].note)
+    assert [row.unit for row in table] == ["s", "MB"] and 1 < table[1].value < 2
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_the_thin_line_shows_what_compression_saves(monkeypatch, tmp_path):
+    monkeypatch.setattr(bench.thin_line, "NATS_SERVER", None)
+    monkeypatch.setattr(bench.thin_line, "QUICK_DIVISOR", 10)
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only",
+                                          "thin-line", "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    if table[0].note:
+        pytest.skip(table[0].note)
+    for job in "waiting posts", "missed messages":
+        (default,), (compressed,) = (raw["thin-line"][job][s] for s in ("default", "compressed"))
+        assert compressed["MB"] < 0.8 * default["MB"]
+
+
+def test_the_messages_of_the_lines_are_json_of_one_size():
+    sales = bench.long_line.texts(1000)
+    assert {len(sale) for sale in sales} == {bench.long_line.DATA_BYTES}
+    assert len({json.loads(sale)["id"] for sale in sales}) == 1000
+
+
+def test_the_report_names_the_version_of_nats(monkeypatch, tmp_path):
+    server = tmp_path / "nats-server"
+    server.write_text("#!/bin/sh\necho 'nats-server: v2.99.1'\n")
+    server.chmod(0o755)
+    monkeypatch.setattr(bench.clusters, "NATS_SERVER", server)
+    monkeypatch.setitem(bench.EXTRAS, "micro", lambda _: ([], {}))
+    report.write(tmp_path, *bench.run(bench.options(["--only", "micro"])))
+    for name in "bench.txt", "bench.svg":
+        assert "NATS 2.99.1" in (tmp_path / name).read_text()
 
 
 @pytest.mark.slow
