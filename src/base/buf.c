@@ -362,6 +362,16 @@ static size_t printable_words(const unsigned char *p, size_t n)
 	return i;
 }
 
+bool is_printable(const void *bytes, size_t n)
+{
+	const unsigned char *p = bytes;
+	size_t len = 1;
+
+	for (size_t i = 0; i < n && len > 0; i += len)
+		len = p[i] < 0x80 ? PRINTS(p[i]) : wide_length(p + i, n - i);
+	return len > 0;
+}
+
 void buf_visible(struct buf *b, const void *bytes, size_t n)
 {
 	const unsigned char *p = bytes;

@@ -43,6 +43,8 @@ void buf_escape_non_ascii(struct buf *b);
  * control characters, C1 controls and bytes that are not UTF-8 as \n or \x1b.
  */
 void buf_visible(struct buf *b, const void *bytes, size_t n);
+/* Returns whether buf_visible would append the bytes unchanged. */
+bool is_printable(const void *bytes, size_t n);
 /* Appends a word, in quotes if a shell would change it. */
 void buf_shell_word(struct buf *b, const char *word);
 /* The first max of these bytes, and "..." if there are more. */

@@ -1,10 +1,10 @@
 #include "engine/posts/file_check.h"
 
 #include "core/posts/post_transfer.h"
+#include "io/os/files.h"
 
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 enum file_likeness file_compare(int fd, const struct post_file *f)
@@ -32,10 +32,7 @@ enum file_likeness file_compare(int fd, const struct post_file *f)
 
 bool file_has_room(const char *path, long long bytes)
 {
-	struct statvfs d;
+	struct disk_space d = files_disk_space(path);
 
-	return statvfs(path, &d) != 0 || d.f_blocks == 0 ||
-	       post_file_fits((uint64_t)bytes,
-			      (uint64_t)d.f_bavail * d.f_frsize,
-			      (uint64_t)d.f_blocks * d.f_frsize);
+	return post_file_fits((uint64_t)bytes, d.free, d.size);
 }

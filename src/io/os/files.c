@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define READ_BYTES 65536
@@ -43,6 +43,25 @@ uint64_t files_created_ms(const char *path)
 #endif
 	(void)path;
 	return 0;
+}
+
+bool files_is_unchanged(int fd, const struct stat *before)
+{
+	struct stat now;
+
+	return fstat(fd, &now) == 0 && now.st_size == before->st_size &&
+	       now.st_mtim.tv_sec == before->st_mtim.tv_sec &&
+	       now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
+}
+
+struct disk_space files_disk_space(const char *path)
+{
+	struct statvfs d;
+
+	if (statvfs(path, &d) != 0 || d.f_blocks == 0)
+		return (struct disk_space){ 0, UINT64_C(1) << 60 };
+	return (struct disk_space){ (uint64_t)d.f_blocks * d.f_frsize,
+				    (uint64_t)d.f_bavail * d.f_frsize };
 }
 
 void files_close(int fd)

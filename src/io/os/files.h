@@ -6,7 +6,7 @@
 #include "base/buf.h"
 
 #include <limits.h>
-#include <sys/types.h>
+#include <sys/stat.h>
 
 /* Reads `fd` to its end, and appends the bytes to *out. Returns ERR_TOO_LONG if
  * there are more than `max` (some have then been appended), ERR_NOMEM, or
@@ -19,6 +19,8 @@ void files_close(int fd); /* ignores -1, and preserves errno */
 /* Returns when the file was created, in ms since 1970, or 0 if that is unknown.
  */
 uint64_t files_created_ms(const char *path);
+/* Returns whether an open file still has the size and mtime in `before`. */
+bool files_is_unchanged(int fd, const struct stat *before);
 /* Appends "PATH: WHAT" to *why, and returns ERR_SYSTEM. */
 enum err files_explain(struct buf *why, const char *path, const char *what);
 /* Reopens a pipe or terminal as non-blocking, without affecting other processes
@@ -31,6 +33,14 @@ int stream_twin(int fd, int access);
  * full disk, so that an appended line would merge with it. Do not call this on
  * a FIFO, which may block. */
 bool stream_ends_torn(const char *path);
+
+struct disk_space {
+	uint64_t size, free; /* in bytes; `free` leaves out root's reserve */
+};
+
+/* Measures the disk that holds `path`. If that fails, the size is 0, and the
+ * free space is huge, so that a caller goes on until a write fails. */
+struct disk_space files_disk_space(const char *path);
 
 /* A file that is written under a temporary name and then renamed, so that a
  * crash or power loss leaves either the old or the new version. */

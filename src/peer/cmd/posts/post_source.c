@@ -20,15 +20,6 @@
 
 static uint8_t part[RPC_POST_BYTES_MAX];
 
-static bool is_unchanged(int fd, const struct stat *before)
-{
-	struct stat now;
-
-	return fstat(fd, &now) == 0 && now.st_size == before->st_size &&
-	       now.st_mtim.tv_sec == before->st_mtim.tv_sec &&
-	       now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
-}
-
 /* Copies the file to the daemon, and adds its content to `sum`. */
 static int copy_parts(struct poster *p, int fd, const struct stat *st,
 		      const char *key, struct sha256 *sum)
@@ -43,7 +34,7 @@ static int copy_parts(struct poster *p, int fd, const struct stat *st,
 
 		if (n < 0)
 			return poster_fail(p, RPC_INVALID, strerror(errno));
-		if (!is_unchanged(fd, st) || (uint64_t)n > rest ||
+		if (!files_is_unchanged(fd, st) || (uint64_t)n > rest ||
 		    (n == 0 && rest > 0))
 			return poster_fail(
 				p, RPC_INVALID,
@@ -99,8 +90,7 @@ int post_source_queue(struct poster *p)
 	struct stat st;
 
 	if (!is_stdin && (fd < 0 || fstat(fd, &st) != 0)) {
-		buf_visible(&p->answer, path, strlen(path));
-		buf_fmt(&p->answer, ": %s", strerror(errno));
+		(void)files_explain(&p->answer, path, strerror(errno));
 		status = RPC_INVALID;
 	} else if (is_stdin || !S_ISREG(st.st_mode)) {
 		status = poster_fail(p, RPC_INVALID,
