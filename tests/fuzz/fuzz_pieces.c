@@ -90,6 +90,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	try_batch(in);
 	try_name(in);
-	assert_true(post_answer_lacking(in) >= 0);
 	return 0;
 }

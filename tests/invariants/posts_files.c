@@ -29,20 +29,24 @@ long long __wrap_file_queue_add(struct spool *s, struct posting p,
 }
 
 /* A batch has one file. Its flight passes that post only with the last piece,
- * and the collector hears of a loss only after the disk has recorded it. */
+ * and the collector hears of a loss only after the disk has recorded it.
+ * A doubt about the oldest file ends when that file begins again. */
 void __wrap_file_queue_pack(struct post_queue *q, struct post_flight *f,
-			    size_t room, bool checks_copy, struct buf *out)
+			    size_t room, struct buf *out)
 {
 	struct post_mark before = f->last;
 	struct post_batch b;
 
-	__real_file_queue_pack(q, f, room, checks_copy, out);
+	__real_file_queue_pack(q, f, room, out);
 	if (q->spool.db.fault != NULL || f->bytes == 0)
 		return;
 	INVARIANT(out->len <= QUERY_DATA_MAX);
 	INVARIANT(post_batch_decode(bytes_of(out), &b) == ERR_OK);
 	INVARIANT(b.has_piece && post_batch_count(&b) == 1);
 	INVARIANT(post_mark_equal(f->last, f->lacking > 0 ? before : b.last));
+	if (b.piece.offset == 0 && !b.piece.is_lost &&
+	    before.seq == q->spool.at.handled.mark.seq)
+		INVARIANT(!q->transfer.doubts_copy);
 	if (b.piece.is_lost)
 		INVARIANT(outbox_has_given_up(&q->spool.id, b.last.seq));
 	else

@@ -10,13 +10,14 @@
 #define RESERVE_MAX (2ULL << 30)
 #define BLOCK_BYTES 4096 /* what even a tiny file takes on the disk */
 
-struct post_span post_next_piece(long long size, long long lacking, size_t room)
+struct post_piece post_next_piece(long long size, long long lacking,
+				  size_t room)
 {
 	long long rest = lacking > 0 ? MIN(lacking, size) : size;
-	size_t most = MIN(MAX(room, PIECE_MIN), POST_PIECE_MAX);
+	long long most = (long long)MIN(MAX(room, PIECE_MIN), POST_PIECE_MAX);
 
-	return (struct post_span){ size - rest,
-				   (size_t)MIN(rest, (long long)most) };
+	return (struct post_piece){ size - rest,
+				    .data.n = (size_t)MIN(rest, most) };
 }
 
 /* A failure alone starts no pause. The collector may still have the pieces, and

@@ -32,15 +32,11 @@ struct post_transfer {
 	int64_t pause_ms, resume_ms;
 };
 
-struct post_span {
-	long long offset;
-	size_t bytes;
-};
-
 /* Returns the next piece of a file of which the collector lacks the last
- * `lacking` bytes; 0 means all. The piece has about `room` bytes at most. */
-struct post_span post_next_piece(long long size, long long lacking,
-				 size_t room);
+ * `lacking` bytes; 0 means all. The piece has about `room` bytes at most,
+ * and the caller sets its data.at. */
+struct post_piece post_next_piece(long long size, long long lacking,
+				  size_t room);
 /* Records the outcome of a batch, and the `lacking` of its answer. Returns true
  * if a pause begins, because the collector has discarded the file once more. */
 bool post_transfer_update(struct post_transfer *t, const struct post_flight *f,

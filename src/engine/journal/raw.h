@@ -26,8 +26,8 @@ struct raw_row {
 
 struct raw_scan {
 	size_t page_bytes; /* page size to assume if the header is damaged */
-	/* Called for each row of each table. Returns false when out of
-	 * memory. */
+	/* Called for each row of each table, unless it is NULL. Returns false
+	 * when out of memory. */
 	bool (*take)(void *ctx, const struct raw_row *row);
 	void *ctx;
 	/* raw_scan counts its reads from the disk here, and those that

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Copies that are no longer needed are deleted within twice this time. */
@@ -16,21 +17,20 @@
 	"a file's copy cannot be read; 'to posts skip' gives up the first " \
 	"file"
 
-static bool check_disk(struct spool *s, bool has_worked)
+/* Reads the first post after `seq`. Returns its number, or 0 for none. */
+static long long read_next_file(struct spool *s, long long seq,
+				struct post_file *f)
 {
-	if (!has_worked && s->db.fault == NULL)
-		s->db.fault = strerror(errno);
-	return s->db.fault == NULL;
+	sqlite3_stmt *select = spool_rows_after(&s->db, seq);
+	struct spool_row r = { 0 };
+
+	if (spool_row_next(&s->db, select, &r) &&
+	    !post_file_decode(r.post.data, f))
+		s->db.fault = "a post is not a file";
+	return small_db_finish(&s->db, select) ? r.seq : 0;
 }
 
-static sqlite3_stmt *select_waiting(struct spool *s, const char *order)
-{
-	return small_db_prepare(&s->db,
-				SPOOL_SELECT "WHERE seq > %lld ORDER BY seq %s",
-				s->at.handled.mark.seq, order);
-}
-
-/* --- adding and moving files --- */
+/* --- adding a file --- */
 
 /* Returns the number of a waiting post for the file, or 0. Only the newest post
  * with its name counts: after the contents A and B, another A must be sent, or
@@ -38,26 +38,31 @@ static sqlite3_stmt *select_waiting(struct spool *s, const char *order)
  * a restore, the collector's mark may have passed it without the file. */
 static long long find_same_file(struct spool *s, const struct post_file *f)
 {
-	sqlite3_stmt *select = select_waiting(s, "DESC");
+	sqlite3_stmt *select = spool_rows_after(&s->db, s->at.handled.mark.seq);
 	struct post_file old;
-	struct spool_row r;
-	bool found = false;
+	bool is_same = false;
+	long long seq = 0;
 
-	while (!found && spool_row_next(&s->db, select, &r))
-		found = post_file_decode(r.post.data, &old) &&
-			strcmp(old.name, f->name) == 0;
+	for (struct spool_row r; spool_row_next(&s->db, select, &r);) {
+		if (post_file_decode(r.post.data, &old) &&
+		    strcmp(old.name, f->name) == 0) {
+			seq = r.seq;
+			is_same = strcmp(old.sha256, f->sha256) == 0 &&
+				  old.size == f->size && r.run == s->run;
+		}
+	}
 	(void)small_db_finish(&s->db, select);
-	found = found && strcmp(old.sha256, f->sha256) == 0 &&
-		old.size == f->size && r.run == s->run &&
-		!outbox_has_given_up(&s->id, r.seq);
-	return found ? r.seq : 0;
+	return is_same && !outbox_has_given_up(&s->id, seq) ? seq : 0;
 }
 
-/* A file that waits already gets the new copy, as its own may be damaged. */
+/* A file that waits already gets the new copy, as its own may be damaged. The
+ * unfinished copy stays after a failure, so that the call can be repeated. */
 long long file_queue_add(struct spool *s, struct posting p, const char *key)
 {
-	long long seq = s->at.last.mark.seq + 1, same;
+	struct spool_path part = outbox_part_path(&s->id, key);
+	long long seq;
 	struct post_file f;
+	struct stat st;
 
 	(void)post_file_decode(p.data, &f);
 	if (spool_has_key(s, p.key)) {
@@ -65,34 +70,22 @@ long long file_queue_add(struct spool *s, struct posting p, const char *key)
 				   "SELECT seq FROM posts WHERE key = %lld",
 				   p.key);
 		(void)spool_sync(s);
-	} else if (!outbox_has_copied(&s->id, key, f.size)) {
+	} else if (stat(part.s, &st) != 0 || st.st_size != f.size) {
 		return 0;
-	} else if ((same = find_same_file(s, &f)) != 0) {
-		seq = same;
+	} else if ((seq = find_same_file(s, &f)) != 0) {
 		if (spool_sync(s))
-			(void)check_disk(s, outbox_replace(&s->id, key, seq));
-	} else if (s->db.fault == NULL &&
-		   check_disk(s, outbox_commit(&s->id, key, seq))) {
-		(void)spool_add(s, p);
+			(void)spool_check_disk(
+				s, outbox_replace(&s->id, part.s, seq));
+	} else if (s->db.fault == NULL) {
+		seq = s->at.last.mark.seq + 1;
+		if (spool_check_disk(s, outbox_add(&s->id, part.s, seq) &&
+						outbox_sync(&s->id)))
+			(void)spool_add(s, p);
 	}
 	if (s->db.fault != NULL)
 		return 0;
-	outbox_forget(&s->id, key);
+	(void)unlink(part.s);
 	return seq;
-}
-
-bool file_queue_link_copies(struct spool *from, struct spool *to)
-{
-	sqlite3_stmt *select = select_waiting(from, "");
-	long long seq = to->at.last.mark.seq;
-	struct spool_row r;
-
-	while (to->db.fault == NULL && spool_row_next(&from->db, select, &r))
-		(void)check_disk(to,
-				 outbox_link(&from->id, r.seq, &to->id, ++seq));
-	if (!small_db_finish(&from->db, select))
-		to->db.fault = from->db.fault;
-	return check_disk(to, outbox_sync(&to->id));
 }
 
 /* --- giving a file up --- */
@@ -102,38 +95,26 @@ static void give_up(struct post_queue *q, long long seq, const char *name)
 	const struct spool_name *id = &q->spool.id;
 	bool is_news = !outbox_has_given_up(id, seq);
 
-	if (check_disk(&q->spool, outbox_give_up(id, seq)) && is_news)
+	if (spool_check_disk(&q->spool, outbox_give_up(id, seq)) && is_news)
 		post_queues_note_loss(q->all,
 				      "%s for %s: gave up %s, whose copy is "
 				      "missing, damaged or skipped",
 				      id->name, id->machine, name);
 }
 
-static bool give_up_first_file(struct post_queue *q)
-{
-	struct spool *s = &q->spool;
-	sqlite3_stmt *select = select_waiting(s, "");
-	struct post_file f;
-	struct spool_row r;
-	bool found = spool_row_next(&s->db, select, &r);
-
-	if (found)
-		(void)post_file_decode(r.post.data, &f);
-	if (small_db_finish(&s->db, select) && found)
-		give_up(q, r.seq, f.name);
-	return found;
-}
-
 /* The next batch finds no copy, and tells the collector so. */
 const char *file_queue_skip(struct post_queues *all, struct post_queue *q)
 {
-	bool found;
+	struct post_file f;
+	long long seq;
 
 	post_queue_hold(all, q);
-	found = give_up_first_file(q);
+	seq = read_next_file(&q->spool, q->spool.at.handled.mark.seq, &f);
+	if (seq != 0)
+		give_up(q, seq, f.name);
 	if (!post_queue_release(all, q))
 		return q->spool.db.fault;
-	if (!found)
+	if (seq == 0)
 		return "no file waits in that queue";
 	q->transfer.resume_ms = q->fault_ms = 0;
 	q->is_urgent = true;
@@ -142,70 +123,53 @@ const char *file_queue_skip(struct post_queues *all, struct post_queue *q)
 
 /* --- sending pieces --- */
 
-/* Reads a piece of a copy. A missing or short copy differs from its post. */
-static enum file_likeness read_piece(int fd, struct post_span span,
-				     uint8_t *data)
-{
-	ssize_t got = fd >= 0 ? pread(fd, data, span.bytes, span.offset) : -1;
-
-	if (got < 0)
-		return errno == ENOENT ? FILE_DIFFERS : FILE_UNREADABLE;
-	return (size_t)got == span.bytes ? FILE_SAME : FILE_DIFFERS;
-}
-
-/* A short read may be due to a bad sector, so it too leads to a full check. */
+/* A missing copy differs from its post. A short read may be due to a bad
+ * sector, so it leads to a check of the whole copy, as a doubt does. */
 static void add_piece(struct post_queue *q, long long seq,
 		      const struct post_file *file, struct post_flight *f,
-		      struct post_span span, bool checks_copy, struct buf *out)
+		      size_t room, struct buf *out)
 {
 	uint8_t data[POST_PIECE_MAX];
-	struct post_piece piece = { span.offset, { data, span.bytes }, false };
+	struct post_piece p = post_next_piece(file->size, f->lacking, room);
+	bool begins =
+		p.offset == 0 && f->last.seq == q->spool.at.handled.mark.seq;
 	int fd = outbox_open(&q->spool.id, seq);
-	enum file_likeness likeness = read_piece(fd, span, data);
+	ssize_t got = fd >= 0 ? pread(fd, data, p.data.n, p.offset) : -1;
+	enum file_likeness likeness = FILE_SAME;
 
-	if (fd >= 0 && likeness == FILE_DIFFERS)
-		likeness = file_compare(fd, file) == FILE_DIFFERS
-				   ? FILE_DIFFERS
-				   : FILE_UNREADABLE;
-	else if (likeness == FILE_SAME && checks_copy && span.offset == 0)
+	if (got < 0)
+		likeness = errno == ENOENT ? FILE_DIFFERS : FILE_UNREADABLE;
+	else if ((size_t)got < p.data.n || (begins && q->transfer.doubts_copy))
 		likeness = file_compare(fd, file);
 	files_close(fd);
+	p.data.at = data;
 	f->file_size = file->size;
-	f->lacking = file->size - span.offset - (long long)span.bytes;
-	if (likeness == FILE_UNREADABLE) {
+	f->lacking = file->size - p.offset - got;
+	if (likeness == FILE_DIFFERS) {
+		give_up(q, seq, file->name);
+		p = (struct post_piece){ .is_lost = true };
+		f->lacking = 0;
+	} else if (likeness == FILE_UNREADABLE || (size_t)got < p.data.n) {
 		q->spool.db.fault = UNREADABLE;
 		return;
 	}
-	if (likeness == FILE_DIFFERS) {
-		give_up(q, seq, file->name);
-		piece = (struct post_piece){ .is_lost = true };
-		f->lacking = 0;
-	}
-	post_batch_add_piece(out, &piece);
+	q->transfer.doubts_copy &= !begins;
+	post_batch_add_piece(out, &p);
+	f->bytes = out->len;
 }
 
 void file_queue_pack(struct post_queue *q, struct post_flight *f, size_t room,
-		     bool checks_copy, struct buf *out)
+		     struct buf *out)
 {
-	struct spool *s = &q->spool;
-	struct post_batch b = spool_pack_batch(s, f->last, 0, out), decoded;
-	long long lacking = f->lacking;
-	struct post_entry post;
+	struct post_batch b = spool_pack_batch(&q->spool, f->last, 0, out);
 	struct post_file file;
 
-	f->lacking = 0;
-	if (s->db.fault == NULL && post_batch_count(&b) > 0) {
-		if (post_batch_decode(bytes_of(out), &decoded) != ERR_OK ||
-		    !post_file_of_batch(&decoded, &post, &file))
-			s->db.fault = "a post is not a file";
-		else
-			add_piece(q, b.last.seq, &file, f,
-				  post_next_piece(file.size, lacking, room),
-				  checks_copy, out);
-		f->bytes = out->len;
-	}
+	if (read_next_file(&q->spool, b.after.seq, &file) != 0)
+		add_piece(q, b.last.seq, &file, f, room, out);
+	else
+		f->lacking = 0;
 	if (out->failed)
-		(void)small_db_check(&s->db, SQLITE_NOMEM);
+		(void)small_db_check(&q->spool.db, SQLITE_NOMEM);
 	if (f->lacking == 0)
 		f->last = b.last;
 }

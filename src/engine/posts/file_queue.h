@@ -13,18 +13,16 @@
  * is p.data. Returns the number of the post that stands for the file, which may
  * be an earlier one. Returns 0 if the copy is gone, or the disk has failed. */
 long long file_queue_add(struct spool *s, struct posting p, const char *key);
-/* Prepares a move: gives the posts that spool_copy will add their copies. */
-bool file_queue_link_copies(struct spool *from, struct spool *to);
 /* Gives up the first waiting file. Returns NULL, or the reason for a failure.
  */
 const char *file_queue_skip(struct post_queues *all, struct post_queue *q)
 	NEEDS(all->mu);
 
 /* Encodes the batch that follows the flight *f, whose `last` and `lacking` are
- * set, and makes *f the flight of that batch. With `checks_copy`, a file that
- * begins is first compared with its hash. */
+ * set, and makes *f the flight of that batch. Only the queue's thread calls
+ * this. Before it starts a doubted copy again, it checks the hash once. */
 void file_queue_pack(struct post_queue *q, struct post_flight *f, size_t room,
-		     bool checks_copy, struct buf *out);
+		     struct buf *out);
 /* Applies the outcome of a batch to q->transfer, under posts.mu. Returns the
  * outcome to report, which is a failure if a pause begins. */
 enum post_outcome file_queue_apply_outcome(struct post_queue *q,

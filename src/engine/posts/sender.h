@@ -4,9 +4,11 @@
 
 #include "engine/posts/queue.h"
 
-/* Makes a queue, and starts its thread. Returns NULL if either fails. */
-struct post_queue *post_queue_add(struct post_queues *all,
-				  const struct spool_name *id) NEEDS(all->mu);
+/* Unless the queue exists, makes it and starts its thread. Returns NULL if
+ * either fails. */
+struct post_queue *post_queue_find_or_add(struct post_queues *all,
+					  const struct spool_name *id)
+	NEEDS(all->mu);
 /* Unlinks the queue, waits for its thread and its callers, and frees it. */
 void post_queue_remove(struct post_queues *all, struct post_queue *q)
 	NEEDS(all->mu);

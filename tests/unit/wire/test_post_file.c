@@ -88,22 +88,30 @@ TEST(a_piece_must_end_within_its_file)
 	}
 }
 
-TEST(the_lacking_bytes_follow_the_mark_unless_there_are_none)
+static long long lacking_in(const struct buf *answer)
 {
-	struct buf out = { 0 };
+	long long lacking = -1;
 	struct post_mark m;
 
-	post_answer_encode((struct post_mark){ 4, 5, 6 }, &out);
-	post_answer_add_lacking(0, &out);
-	assert_int_equal(out.len, 24);
-	assert_int_equal(post_answer_lacking(bytes_of(&out)), 0);
-	post_answer_add_lacking(3, &out);
-	assert_memory_equal(out.data + 24, N "\3", 8);
-	assert_int_equal(post_answer_lacking(bytes_of(&out)), 3);
-	assert_true(post_answer_decode(bytes_of(&out), &m));
+	assert_true(post_answer_decode(bytes_of(answer), &m, &lacking));
 	assert_int_equal(m.seq, 4);
+	return lacking;
+}
+
+TEST(the_lacking_bytes_follow_the_mark_unless_there_are_none)
+{
+	const struct post_mark m = { 4, 5, 6 };
+	struct buf out = { 0 };
+
+	post_answer_encode(m, 0, &out);
+	assert_int_equal(out.len, 24);
+	assert_int_equal(lacking_in(&out), 0);
+	buf_reset(&out);
+	post_answer_encode(m, 3, &out);
+	assert_memory_equal(out.data + 24, N "\3", 8);
+	assert_int_equal(lacking_in(&out), 3);
 	out.data[24] = '\x80';
-	assert_int_equal(post_answer_lacking(bytes_of(&out)), 0);
+	assert_int_equal(lacking_in(&out), 0);
 	buf_free(&out);
 }
 

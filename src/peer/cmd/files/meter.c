@@ -66,6 +66,8 @@ static void draw_progress_line(int stage, uint64_t done, uint64_t total)
 	struct buf line = { 0 };
 
 	update_transfer_rate(stage, done, total, clock_ms());
+	if (meter.began_ms == 0) /* meter_begin is optional */
+		meter.began_ms = meter.last_ms;
 	if (meter.last_ms < meter.began_ms + QUIET_MS)
 		return;
 	buf_fmt(&line, "%s %s", verbs[stage], size_text(done).s);
@@ -113,16 +115,11 @@ static void announce_wait(const void *options)
 	waiting_print_notice(options);
 }
 
-void meter_start_clock(void)
-{
-	meter.began_ms = clock_ms();
-}
-
 void meter_begin(struct file_call *f, const struct options *o)
 {
 	f->key = o->words[0];
 	f->previous = o->previous;
 	f->progress = show_progress;
 	value_client_on_wait(f->client, announce_wait, o);
-	meter_start_clock();
+	meter.began_ms = clock_ms();
 }

@@ -25,8 +25,6 @@ int size_percent(uint64_t done, uint64_t total);
 /* Initializes the call f from the options, and makes it show a progress
  * line. */
 void meter_begin(struct file_call *f, const struct options *o);
-/* Starts the short time in which no progress is shown. meter_begin does so. */
-void meter_start_clock(void);
 void meter_advance(struct meter_pass *p, uint64_t bytes);
 void meter_erase(void);
 

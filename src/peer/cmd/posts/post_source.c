@@ -63,7 +63,6 @@ static int copy_and_queue(struct poster *p, int fd, const struct stat *st)
 	crypto_random(&chance, sizeof chance);
 	(void)snprintf(key, sizeof key, "key=%s", hash_text(chance).s);
 	p->file_size = (uint64_t)st->st_size;
-	meter_start_clock();
 	status = copy_parts(p, fd, st, key, sum);
 	sha256_finish(sum, hex);
 	p->is_uncertain = false; /* a part queues nothing */

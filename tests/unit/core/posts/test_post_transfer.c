@@ -29,11 +29,11 @@ TEST(a_piece_begins_where_the_collector_lacks_bytes)
 	};
 
 	EACH_ROW (i, rows) {
-		struct post_span p = post_next_piece(
+		struct post_piece p = post_next_piece(
 			rows[i].size, rows[i].lacking, rows[i].room);
 
 		assert_int_equal(p.offset, rows[i].offset);
-		assert_int_equal(p.bytes, rows[i].bytes);
+		assert_int_equal(p.data.n, rows[i].bytes);
 	}
 }
 
