@@ -1,8 +1,8 @@
 // The panels around the picture: messages, problems, events, and the table of peers.
 
 import { byId, clockTime, duration, fill, make, plural, setText, visible } from "./dom.js";
-import { byNumber, concerns, hasFailedHook, hasWrongClock, isAway, isSlow, placeText, shortName,
-	stateText, tagsText, valuesText } from "./network.js";
+import { byNumber, concerns, faultLabel, hasFailedHook, hasWrongClock, isAway, isSlow, placeText,
+	shortName, stateText, tagsText, valuesText } from "./network.js";
 
 const ROWS = 500;
 
@@ -102,7 +102,8 @@ const COLUMNS = [
 	{ name: "Peer", text: peer => peer.name || peer.a },
 	{ name: "Address", text: peer => (peer.name || peer.relayed ? placeText(peer) : "") },
 	{ name: "Tags", text: tagsText },
-	{ name: "State", text: stateText, bad: isAway },
+	{ name: "State", text: peer => [stateText(peer), faultLabel(peer)].filter(Boolean).join(", "),
+		bad: peer => isAway(peer) || faultLabel(peer) !== "" },
 	{ name: "Neighbors", text: peer => String(peer.neighbors.length) },
 	{ name: "Round trip",
 		text: (peer, network) => (peer.a === network.via ? "serves this page" :

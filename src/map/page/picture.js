@@ -4,7 +4,8 @@
 import { fill, makeSvg, plural, set, setText } from "./dom.js";
 import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
-import { hasFailedHook, isAway, linkKind, placeText, shortName, STATES } from "./network.js";
+import { faultLabel, isAway, linkKind, placeText, problemsOf, shortName,
+	STATES } from "./network.js";
 
 // The duration of one hop in the animation of a trace. A real hop takes far less.
 const HOP_MS = 380;
@@ -110,16 +111,16 @@ function createPeer(picture, { key }) {
 	return peer;
 }
 
-const isFailing = peer => peer.state === "up" && hasFailedHook(peer);
+const isFailing = peer => faultLabel(peer) !== "";
 
 const labelText = (network, peer) =>
 	abbreviate(shortName(network, peer.a)) +
-	(isAway(peer) ? ` ${STATES[peer.state]}` : isFailing(peer) ? " hook failed" : "");
+	(isAway(peer) ? ` ${STATES[peer.state]}` : isFailing(peer) ? ` ${faultLabel(peer)}` : "");
 
 function describe(peer, arrival) {
 	return (peer.name ? `${peer.name}, ${placeText(peer)}` : peer.a) +
 		`, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
-		(isFailing(peer) ? ", has a failed value hook" : "") +
+		problemsOf(peer).map(({ one }) => `, ${one}`).join("") +
 		(arrival ? `, has the message after ${plural(arrival.hops, "hop")}` : "");
 }
 
