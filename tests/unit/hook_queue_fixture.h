@@ -5,6 +5,7 @@
  *   delete                the key is deleted
  *   begin                 the run for the key begins; it must be due
  *   succeed, fail         the run ends with this result
+ *   fail to start         the run fails, because its command cannot be started
  *   interrupt             the daemon's shutdown ends the run
  *   abandon               the run ends before its command has started
  *   reload                the daemon reloads the same settings
@@ -118,8 +119,16 @@ static inline const char *begin(void)
 
 static inline void end(enum run_result result)
 {
-	hook_queue_end(updated(), &(struct run_end){ result, 3, 4, "oops" },
+	hook_queue_end(updated(),
+		       &(struct run_end){ result, 3, 4, "oops", false },
 		       now_ms);
+}
+
+static inline void fail_to_start(void)
+{
+	struct run_end unstarted = { .result = RUN_FAILED, .unstarted = true };
+
+	hook_queue_end(updated(), &unstarted, now_ms);
 }
 
 static inline void rerun(const char *key)
@@ -136,6 +145,8 @@ static inline bool play_event_of_run(const char *event)
 		end(RUN_SUCCEEDED);
 	else if (strcmp(event, "fail") == 0)
 		end(RUN_FAILED);
+	else if (strcmp(event, "fail to start") == 0)
+		fail_to_start();
 	else if (strcmp(event, "interrupt") == 0)
 		end(RUN_INTERRUPTED);
 	else if (strcmp(event, "abandon") == 0)

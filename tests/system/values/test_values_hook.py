@@ -60,6 +60,18 @@ def test_a_command_that_cannot_start_has_handled_nothing(net):
     host.wait_runs("a 1")
 
 
+def test_a_script_that_arrives_after_its_setting_is_run_without_a_reload(net):
+    host = single(net, hooks__value="./apply")
+    done = host.run("put", "a", "1", "--applied", "--wait=1h")
+    assert done.returncode == 1 and b"cannot run ./apply" in done.stdout
+    script = host.directory / "apply.new"
+    script.write_text("#!/bin/sh\ncat >applied\n")
+    script.chmod(0o755)
+    script.rename(host.directory / "apply")
+    host.wait_status(values_failed=0)
+    assert (host.directory / "applied").read_text() == "1"
+
+
 def test_it_starts_only_once_its_record_survives_a_power_loss(net):
     host = single(net, faulty_disk=True, **WITH_HOOK)
     with host.power_loss_after(), host.slow_run("a"):

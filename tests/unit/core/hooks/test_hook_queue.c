@@ -43,6 +43,66 @@ QUEUE_TEST(a_busy_key_starves_no_retry)
 	assert_int_equal(state_of("a").failed_ms, now_ms - 24000);
 }
 
+QUEUE_TEST(a_hook_that_cannot_start_is_retried_with_growing_pauses)
+{
+	static const int64_t seconds[] = { 1,  2,   4,   8,   16, 32,
+					   64, 128, 256, 300, 300 };
+
+	play("write 1");
+	EACH_ROW (i, seconds) {
+		play("begin, fail to start");
+		assert_int_equal(wait_ms(), seconds[i] * 1000);
+		now_ms += seconds[i] * 1000;
+	}
+	play("begin, succeed");
+	assert_int_equal(state_of("a").state, APPLY_APPLIED);
+	assert_int_equal(wait_ms(), -1);
+}
+
+/* The states are checked during the pause, and when the retry is due. */
+QUEUE_TEST(nobody_waits_for_a_hook_that_cannot_start_without_value_retry)
+{
+	play("write 1, begin, fail to start");
+	for (int i = 0; i < 2; i++, now_ms += 1000) {
+		assert_int_equal(state_of("a").state, APPLY_FAILED);
+		assert_false(state_of("a").retries);
+		assert_false(hook_queue_summary(updated()).retries);
+	}
+	config.value_retry_ms = 1000;
+	play("reload, 2 times (begin, fail to start, wait 5 s)");
+	play("begin, fail to start");
+	assert_int_equal(wait_ms(), 1000);
+	assert_true(state_of("a").retries);
+}
+
+QUEUE_TEST(only_the_keys_whose_hook_has_not_started_are_retried)
+{
+	write_key("b", 1);
+	run("b", RUN_FAILED);
+	play("write 1, begin, fail to start, wait 5 s, begin, fail");
+	assert_int_equal(queue.failed, 2);
+	assert_int_equal(wait_ms(), -1);
+}
+
+QUEUE_TEST(a_hook_that_cannot_start_is_not_blamed_for_restarts_or_reloads)
+{
+	play("write 1, 5 times (begin, fail to start, restart)");
+	play("5 times (begin, fail to start, reload), begin, succeed");
+	assert_int_equal(state_of("a").state, APPLY_APPLIED);
+}
+
+QUEUE_TEST(a_batch_that_cannot_start_is_retried_as_a_whole)
+{
+	config.value_batch = true;
+	reload();
+	write_key("a", 1);
+	write_key("b", 1);
+	play("wait 5 s");
+	assert_string_equal(begin(), "ab");
+	play("fail to start, wait 5 s");
+	run("ab", RUN_SUCCEEDED);
+}
+
 QUEUE_TEST(two_keys_do_not_reload_each_other_for_ever)
 {
 	write_key("a", 1);
@@ -207,7 +267,8 @@ QUEUE_TEST(a_batch_waits_for_a_pause_and_fails_as_a_whole)
 
 QUEUE_TEST(every_failure_has_a_reason_within_a_bound_of_memory)
 {
-	const struct run_end loud = { RUN_FAILED, 3, APPLY_OUTPUT_MAX, "" };
+	const struct run_end loud = { RUN_FAILED, 3, APPLY_OUTPUT_MAX, "",
+				      false };
 	char key[16];
 
 	play("write 1, begin, fail");
