@@ -48,11 +48,12 @@ struct rerun values_rerun(struct values *v, const char *filter)
 	return r;
 }
 
-void values_name_failed(struct values *v, struct buf *out)
+bool values_name_failed(struct values *v, struct buf *out)
 {
 	const struct hook_queue *q = values_lock_hook(v);
 	struct key_state failed[FAILED_KEYS_SHOWN];
 	size_t n = hook_queue_failures(q, failed, FAILED_KEYS_SHOWN);
+	bool lacks_content = hook_queue_lacks_only_content(q);
 
 	for (size_t i = 0; i < n; i++)
 		buf_fmt(out, "%s%.*s", i > 0 ? ", " : "", (int)failed[i].key.n,
@@ -60,4 +61,5 @@ void values_name_failed(struct values *v, struct buf *out)
 	if (q->failed > n)
 		buf_fmt(out, " and %zu more", q->failed - n);
 	values_unlock_hook(v);
+	return lacks_content;
 }

@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #define READ_BYTES 65536
+/* Storing a file takes several inodes, so it fails before none is left. */
+#define FEW_INODES 8
 
 enum err files_read_all(int fd, size_t max, struct buf *out)
 {
@@ -59,9 +61,11 @@ struct disk_space files_disk_space(const char *path)
 	struct statvfs d;
 
 	if (statvfs(path, &d) != 0 || d.f_blocks == 0)
-		return (struct disk_space){ 0, UINT64_C(1) << 60 };
+		return (struct disk_space){ .free = UINT64_C(1) << 60 };
+	/* A file system without a fixed number of inodes reports 0 of 0. */
 	return (struct disk_space){ (uint64_t)d.f_blocks * d.f_frsize,
-				    (uint64_t)d.f_bavail * d.f_frsize };
+				    (uint64_t)d.f_bavail * d.f_frsize,
+				    d.f_files > 0 && d.f_favail < FEW_INODES };
 }
 
 void files_close(int fd)

@@ -36,6 +36,7 @@ bool stream_ends_torn(const char *path);
 
 struct disk_space {
 	uint64_t size, free; /* in bytes; `free` leaves out root's reserve */
+	bool lacks_inodes;
 };
 
 /* Measures the disk that holds `path`. If that fails, the size is 0, and the

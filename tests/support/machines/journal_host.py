@@ -51,11 +51,11 @@ class JournalHost(LocalHost):
         self.process = self.daemon(env=self.env, **how)
         return self
 
-    def up_on_tmpfs(self, mib):
+    def up_on_tmpfs(self, mib, inodes=100_000):
         """Starts the daemon with its state_dir on a disk of that size, and returns its path."""
         mounts = ["unshare", "-m" if os.getuid() == 0 else "-rm", "sh", "-c",
-                  f'mkdir -p small && mount -t tmpfs -o size={mib}m,mode=700 tmpfs small'
-                  ' && exec "$@"', "-"]
+                  f'mkdir -p small && mount -t tmpfs -o size={mib}m,nr_inodes={inodes},mode=700'
+                  ' tmpfs small && exec "$@"', "-"]
         if subprocess.run([*mounts, "true"], cwd=self.net.directory, check=False).returncode != 0:
             pytest.skip("cannot mount here")
         self.set(peer__state_dir=self.net.directory / "small")

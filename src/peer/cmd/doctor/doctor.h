@@ -10,6 +10,9 @@
 
 /* The command of the control socket that names what a status only counts. */
 #define DOCTOR_FAILED_KEYS "failed-keys"
+/* A second line in the answer to DOCTOR_FAILED_KEYS: the hook has not run for
+ * any of these keys, because their files cannot be stored. */
+#define DOCTOR_ONLY_CONTENT "\nonly content"
 #define DOCTOR_STUCK_FILES "stuck-files"
 #define DOCTOR_LARGEST "largest-share" /* see largest_describe */
 #define DOCTOR_MOVED_FILES "moved-files"
