@@ -92,8 +92,9 @@ struct effect {
 		struct range lost;
 		struct period missed; /* in the node's time */
 		struct {
-			unsigned asked, answered;
+			unsigned asked, answered, majority; /* of the seeds */
 			size_t candidates;
+			size_t dials; /* how many candidates are dialed first */
 		} joined;
 	};
 };

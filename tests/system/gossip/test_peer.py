@@ -95,6 +95,15 @@ def test_peers_start_while_one_of_three_seeds_is_down(net):
     wait_until(lambda: all(p.address in net.listed(i) for p in peers for i in (0, 2)))
 
 
+def test_the_log_counts_the_seeds_that_were_asked_and_the_peers_that_are_dialed(net):
+    net.set_up(3)
+    seed = net.seed(0)
+    for _ in range(6):
+        net.fake().register(seed.address)
+    net.peer().wait_log(r"registered 1 of 3 seeds answered \(a majority is 2 of 3\), "
+                        r"4 peers to dial, of 6 known")
+
+
 def test_a_peer_waits_for_the_seeds_and_joins_when_they_appear(net):
     net.set_up(3, overlay__repair_max=ms(500))
     peers = [net.peer(wait=True) for _ in range(2)]

@@ -91,7 +91,8 @@ TEST(each_failed_seed_is_replaced_until_all_were_tried)
 	}
 	assert_int_equal(set_of(q, n), 31);
 	assert_int_equal(effect_one(f, EF_JOINED)->joined.answered, 0);
-	assert_int_equal(effect_one(f, EF_JOINED)->joined.asked, 3);
+	assert_int_equal(effect_one(f, EF_JOINED)->joined.asked, 5);
+	assert_int_equal(effect_one(f, EF_JOINED)->joined.majority, 3);
 	fixture_free(f);
 }
 
@@ -110,6 +111,7 @@ TEST(nobody_is_dialed_before_the_answers_are_in)
 	seed_lists(f, q[1], a + 4, 8);
 	assert_int_equal(effect_count(f, EF_DIAL), 4);
 	assert_int_equal(effect_one(f, EF_JOINED)->joined.candidates, 12);
+	assert_int_equal(effect_one(f, EF_JOINED)->joined.dials, 4);
 	fixture_free(f);
 }
 
