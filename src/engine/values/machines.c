@@ -8,10 +8,12 @@
 #include "engine/values/values.h"
 #include "wire/machine.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 
 #define POLL_MS 5
+#define AGENT_KEYS "seedpeer.deploy.agent.*"
 
 static void run_request_blocking(const struct member *me,
 				 const struct msg_value_request *q,
@@ -136,6 +138,32 @@ static struct value_result check_absent(const struct member *me,
 	return r;
 }
 
+/* Returns whether a known machine has a deployment agent. */
+static bool has_agents(const struct member *me)
+{
+	const struct value_table *table = hub_lock_values(me->hub);
+	struct key_filter filter = key_filter_of(AGENT_KEYS);
+	int effort = INT_MAX;
+	bool found = false;
+	uint32_t slot;
+
+	for (uint64_t serial = 0;
+	     !found && (slot = table_next_match(table, &serial, &filter,
+						&effort)) != INDEX_NONE;) {
+		struct record agent = value_record(table_at(table, slot));
+		char name[ABOUT_NAME_MAX + 1];
+		const struct value *machine;
+
+		(void)snprintf(name, sizeof name, "%.*s", (int)agent.writer.n,
+			       agent.writer.at);
+		machine = table_find(table, text_of(machine_key(name).s));
+		found = !agent.deleted && machine != NULL &&
+			!value_record(machine).deleted;
+	}
+	hub_unlock_values(me->hub);
+	return found;
+}
+
 /* Forgetting a machine twice succeeds, but a name that was never known
  * fails. */
 struct value_result machines_forget(const struct member *me, const char *name,
@@ -169,10 +197,13 @@ struct value_result machines_forget(const struct member *me, const char *name,
 	if (c.result.status == VALUE_OK && has_key) {
 		size_t n = strlen(c.result.reason);
 
-		(void)snprintf(c.result.reason + n, sizeof c.result.reason - n,
-			       "%s%s still has the network key; "
-			       "'seedpeer-deploy exclude' takes it away",
-			       n > 0 ? "; " : "", name);
+		(void)snprintf(
+			c.result.reason + n, sizeof c.result.reason - n,
+			"%s%s still has the network key; %s", n > 0 ? "; " : "",
+			name,
+			has_agents(me)
+				? "'seedpeer-deploy exclude' takes it away"
+				: "see 'Key rotation' in the manual");
 	}
 	return c.result;
 }

@@ -20,6 +20,14 @@ def test_a_hook_gets_verified_content_and_only_if_it_names_files(net):
     assert began(b) == ["file~x=good"] * 2
 
 
+def test_applied_names_the_key_of_a_file_that_is_given_by_its_name(net):
+    host = single(net)
+    assert put(host, "list.csv", b"1")[0] == 0
+    host.fails(1, "peer: no key matches list.csv\n"
+               "peer: a file has this name; its key is 'file~list.csv'\n", "applied", "list.csv")
+    assert host.run("applied", "other").stderr == b"peer: no key matches other\n"
+
+
 @pytest.mark.slow
 def test_a_hook_fails_without_room_or_journal_and_recovers(net):
     a, b, c = fleet(net, a={}, b={**HOOKED, "store__files_quota": "1"}, c=HOOKED)

@@ -188,6 +188,7 @@ def test_three_seeds_without_a_name_take_the_three_entries(net):
     fourth = raw_seed(net, expect=1)
     assert fourth.wait() == 1
     assert 1 <= len(fourth.err().strip().splitlines()) <= 2
+    assert "seeds may still be running" in fourth.err() and "pgrep -ax seed" in fourth.err()
     assert all(seed.running() for seed in seeds)
 
 

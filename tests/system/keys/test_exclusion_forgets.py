@@ -7,8 +7,9 @@ import pytest
 from deploy_fleet import SHORT_WAIT, Outcome
 from deploy_operator import signal_family
 from exclusion import ExclusionSite, assert_refusal
-from machine_helpers import needs_root, ping
-from net import holds, wait_until
+from machine_helpers import gather, machine, needs_root, ping, switch_off
+from net import PEER, holds, wait_until
+from value_host import ValueHost
 
 pytestmark = pytest.mark.slow
 
@@ -83,6 +84,17 @@ def test_forget_says_that_the_machine_has_the_key(net):
     site.hosts[1].halt()
     done = wait_until(lambda: (d := site.first.peer("forget", "old")).returncode == 0 and d, 20)
     assert b"still has the network key" in done.stderr and b"exclude" in done.stderr
+
+
+def test_forget_advises_a_key_rotation_if_no_remaining_machine_has_an_agent(net):
+    net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
+    net.start_seeds(1)
+    alpha, old = gather(net, machine(net, "alpha", ValueHost), machine(net, "old", ValueHost))
+    old.put({"seedpeer.deploy.agent.old": "1"})
+    wait_until(lambda: alpha.run("get", "seedpeer.deploy.agent.old").returncode == 0)
+    switch_off(net, old)
+    done = wait_until(lambda: (d := alpha.run("forget", "old")).returncode == 0 and d, 20)
+    assert done.stderr.endswith(b"still has the network key; see 'Key rotation' in the manual\n")
 
 
 def test_a_refusal_starts_the_search_and_the_hint_does_not(net):

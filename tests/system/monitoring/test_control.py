@@ -114,6 +114,15 @@ def test_frequent_pauses_do_not_postpone_the_return_of_a_removed_socket(net, see
     assert peer.address in ask(net, PEER, port_of(peer), "status")
 
 
+def test_a_running_daemon_is_not_called_stopped_if_it_is_selected_in_the_wrong_way(net, seed):
+    assert "it is not running" in ask(net, PEER, "till", "status", status=7)
+    peer = net.peer("--set", "peer.name=till", wait=True)
+    assert ask(net, PEER, "till", "status", status=7).endswith(
+        f"no such socket; --to takes a daemon's port; these are running: {port_of(peer)}\n")
+    assert ask(net, SEED, port_of(seed), "status", status=7).endswith(
+        "no such socket; --to takes an entry of [seeds]; these are running: node1\n")
+
+
 def test_without_a_port_the_only_one_is_meant(net, seed):
     assert "none is running" in ask(net, PEER, "peers", status=7)
     assert "/\\x1b[2J: it is not running" in ask(net, PEER, "./\x1b[2J", "peers", status=7)

@@ -11,9 +11,9 @@
  * `known` matches. */
 void hint_prefixes(const struct options *o, const char *filter,
 		   struct bytes known);
-/* Prints a hint if a list omits files, or if a file has the given key's
- * name. */
-void hint_files(const struct options *o);
+/* Prints the key of the file with this name, if there is one. A list of values
+ * passes ">", to say that it omits files. */
+void hint_files(const struct options *o, const char *name);
 /* Warns if the value of --put is - or @FILE. */
 void hint_literal_value(const struct options *o);
 /* Warns about the first written key that resembles an owned key but is not

@@ -58,7 +58,7 @@ static int print_get_result(const struct options *o, struct value_result r,
 		status = print_text(&text, status);
 	}
 	if (r.status == VALUE_MISSING)
-		hint_files(o);
+		hint_files(o, o->words[0]);
 	buf_free(record);
 	return status;
 }
@@ -136,7 +136,7 @@ static int list_values(struct value_client *c, struct options *o)
 	int status = list_records(c, o, format_values);
 
 	if (status == EXIT_DONE && *o->topics == '\0')
-		hint_files(o);
+		hint_files(o, ">");
 	return status;
 }
 

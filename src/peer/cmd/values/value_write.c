@@ -164,7 +164,7 @@ static int delete_key(struct value_client *c, const struct options *o,
 	r = value_client_call(c, q, stamps);
 	status = value_task_report_result(&r, o->words[0]);
 	if (status == EXIT_DONE)
-		hint_files(o);
+		hint_files(o, o->words[0]);
 	return status;
 }
 
