@@ -22,6 +22,7 @@
 #   names        names are reserved, the collector is replaced, and a purge removes the list
 #   databases    readings, metrics, MQTT and 10,000 journal entries, across outages and reboots
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
+#   arrivals     without a login: a hook installs each upload of a file, and reloads nginx
 #   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
@@ -41,6 +42,7 @@ set -Eeuo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
+. tests/soak/containers/arrivals.sh
 . tests/soak/containers/boards.sh
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
@@ -697,13 +699,13 @@ restart_one_by_one() {
 # The recipe of docs/files.md, with its reload. It replaces the value hook and the polkit rule.
 install_a_file() {
 	local recipe=(files 'Installing a file with a hook')
-	on_all "$(documented "${recipe[@]}" 1)
+	on_all "$(documented hooks 'Hook sandbox' 1)
 		$(saved "${recipe[@]}" 1 '>/etc/seedpeer/on-value')
 		sed -i '\$s/\$/ \\&\\& systemctl reload nginx/' /etc/seedpeer/on-value
 		$(merged "${recipe[@]}" 2)
-		$(documented "${recipe[@]}" 4)
-		$(documented "${recipe[@]}" 2)"
-	eventually on alpha "seq 100000 >app.tar.zst; $(documented "${recipe[@]}" 3)"
+		$(documented hooks 'Reloading a service' 1)
+		$(documented "${recipe[@]}" 1)"
+	eventually on alpha "seq 100000 >app.tar.zst; $(documented "${recipe[@]}" 2)"
 	on_all 'runuser -u www-data cat /srv/app/app.tar.zst | cmp - <(seq 100000)'
 }
 
@@ -854,7 +856,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
