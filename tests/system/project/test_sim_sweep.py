@@ -6,11 +6,12 @@ import pytest
 from build_helpers import ROOT
 
 SILENT = "sim: R10 is broken at 1 s: 9 messages are missing without a word"
+SLOW = "sim: the slow machine is broken at 1 s: healthy peers take 4288 ms"
 
 
 @pytest.mark.parametrize("options, complaint, code, status, verdict", [
     ("--from 249", SILENT, 1, 0, "fails as expected"),
-    ("--from 303", SILENT, 1, 0, "more than max_runs runs"),
+    ("--slow --from 167", SLOW, 1, 0, "a distant child of the slow machine"),
     ("--from 24", SILENT, 1, 1, "FAILED (1)"),
     ("--from 49", SILENT, 1, 1, "FAILED (1)"),
     ("--values --from 249", SILENT, 1, 1, "FAILED (1)"),
