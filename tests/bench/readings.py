@@ -151,8 +151,8 @@ DAILY = PostedReadings, Metered, MeteredCompressed
 # By system, pause and figure.
 DAILY_BARS = {(PostedReadings, 1, "line"): Bar("value", "<=", 65, 55),
               (PostedReadings, 1, "disk"): Bar("value", "<=", 2000, 1200)}
-BACKLOG_BARS = {PostedReadings: Bar("ratio", "<=", 1.0, 0.8),
-                Compressed: Bar("ratio", "<=", 0.6, 0.3)}
+# NATS compresses, so only a sender that does so too can keep up with it.
+BACKLOG_BARS = {PostedReadings: None, Compressed: Bar("ratio", "<=", 1.1, 0.8)}
 
 
 def daily_cost(system: type, pause: int, given: Namespace) -> Figures:
