@@ -98,6 +98,18 @@ def test_the_group_gets_the_rights_that_the_folder_gives_it(net, top, below):
     assert file.st_gid == own.st_gid == office.folder.stat().st_gid
 
 
+@pytest.mark.parametrize("found, then", [(0o1750, 0o770), (0o700, 0o700), (0o1770, 0o1770)],
+                         ids=["left by a kill", "made private", "made sticky"])
+def test_only_an_unfinished_folder_of_a_machine_gets_a_new_mode(net, found, then):
+    shop, office = shop_and_office(net)
+    office.folder.chmod(0o770)
+    own = office.folder / "shop"
+    own.mkdir()
+    own.chmod(found)
+    shop.post("a", b"x", *CONFIRM)
+    assert own.stat().st_mode & 0o1777 == then
+
+
 def test_a_file_without_room_waits_while_a_smaller_one_passes(net):
     net.start_seeds(1)
     shop, other, office = (ReportHost(net, name) for name in ("shop", "other", "office"))
