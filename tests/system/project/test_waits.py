@@ -141,9 +141,9 @@ def test_a_broken_or_long_repr_does_not_hide_the_failure():
     assert len(log_line) < 2 * watched.SHOWN_CHARACTERS
 
 
-@pytest.mark.parametrize("change", [{"co_filename": __file__ + ".gone"}, {"co_names": ("list",)}],
+@pytest.mark.parametrize("source", [__file__ + ".gone", __file__],
                          ids=["source is missing", "source has changed"])
-def test_without_its_source_the_original_runs(change):
-    code = (lambda: object()).__code__.replace(**{"co_names": ("list",), **change})
-    name, result = failure(FunctionType(code, globals()))
+def test_without_its_source_the_original_runs(source):
+    code = (lambda: object()).__code__.replace(co_names=("list",), co_filename=source)
+    name, result = failure(FunctionType(code, globals() | {"__file__": source}))
     assert name.startswith("<lambda>() at test_waits.py") and result == "last seen []"
