@@ -147,7 +147,8 @@ def test_another_network_sets_the_copies_aside_with_their_queue(net):
 
 
 @pytest.mark.sanitize
-def test_a_copy_whose_post_is_damaged_is_set_aside(net):
+@pytest.mark.parametrize("repair", ["finished", "killed"])
+def test_a_copy_whose_post_is_damaged_is_set_aside(net, repair):
     shop, office = shop_and_office(net)
     office.down()
     files = {f"{letter}.tar": os.urandom(1000) for letter in "abc"}
@@ -156,7 +157,18 @@ def test_a_copy_whose_post_is_damaged_is_set_aside(net):
     shop.down()
     queue, = shop.state.glob("posts,*queue.db")
     queue.write_bytes(queue.read_bytes().replace(b" c.tar", b" x.tar"))
+    # With these names taken, the repaired file is complete, but cannot be installed.
+    obstacles = [queue.with_suffix(f".db.damaged-{n}") for n in (1, 2, 3) if repair == "killed"]
+    for folder in obstacles:
+        folder.mkdir()
     shop.up().process.wait_log(r"its content is in \S+queue.db.damaged-1.outbox/3")
+    if repair == "killed":
+        wait_until(queue.with_suffix(".db.ready").exists)
+        shop.process.kill()
+        for folder in obstacles:
+            folder.rmdir()
+        shop.up()
+    wait_until(lambda: len(shop.copies()) == 2)
     rescued, = shop.state.glob("*.outbox/*")
     assert rescued.read_bytes() == files.pop("c.tar")
     office.up()
