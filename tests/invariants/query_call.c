@@ -29,9 +29,9 @@ static _Thread_local struct events {
  * through here, and they ask the member to keep the connection open. */
 enum err __wrap_call_open(struct caller *c, struct waker *w,
 			  const struct member_record *m,
-			  struct query_connection **out)
+			  struct query_connection **out, bool *answering)
 {
-	enum err e = __real_call_open(c, w, m, out);
+	enum err e = __real_call_open(c, w, m, out, answering);
 	const struct query_connection *k = e == ERR_OK ? *out : NULL;
 
 	INVARIANT(c->request->keeps_call);
@@ -60,7 +60,8 @@ bool __wrap_call_is_alive(const struct caller *c, struct query_connection *k)
 static void check_answer(const struct request *q, const struct member_result *r)
 {
 	INVARIANT(r->no_daemon == (r->outcome == OUTCOME_SKIPPED));
-	INVARIANT(!r->closed || r->outcome == OUTCOME_UNREACHABLE);
+	INVARIANT(!r->closed || r->outcome == OUTCOME_UNREACHABLE ||
+		  r->outcome == OUTCOME_ABSENT);
 	if (r->outcome == OUTCOME_OK || r->outcome == OUTCOME_FAILED ||
 	    r->outcome == OUTCOME_TIMEOUT ||
 	    r->outcome == OUTCOME_DISCONNECTED) {

@@ -156,6 +156,7 @@ void __wrap_namesakes_cancel_superseded(struct query_round *r)
 	for (size_t i = 0; i < r->total; i++)
 		done += r->tasks[i].reported;
 	INVARIANT(r->done == done);
+	INVARIANT(done < r->total || r->caller.holders == 0);
 	INVARIANT(r->unchanged == recount.unchanged);
 	INVARIANT(memcmp(&r->tally, &recount.tally, sizeof r->tally) == 0);
 	if (r->caller.request->group == NULL)

@@ -8,6 +8,9 @@
  * links to find others. selection.c applies --tag and --machine, and
  * reserved_names.c checks a member's right to its name.
  *
+ * A probe that is cut short is no verdict. Its machine is listed as if the
+ * probe had failed, but marked `unverified`, so that a round dials it.
+ *
  * If too few seeds answer, the list's `doubt` says so. After an error the list
  * is empty. census_take blocks, so its caller must hold no lock. */
 #ifndef ROSTER_CENSUS_H
@@ -39,6 +42,12 @@ enum census_depth {
 enum err MUST_CHECK census_take(struct snapshot *out,
 				const struct snapshot_options *o,
 				struct bytes machines, enum census_depth depth);
+/* Returns when a probe is cut short, or 0 for never (R31). Its nominal timeout
+ * ends at `due_ms`, and the asker's own distance adds `own_ms` to a dial.
+ * `unlisted`: a certain list from the seeds lacks the machine. It is pure. */
+int64_t census_probe_limit_ms(const struct snapshot_options *o,
+			      enum census_depth depth, bool unlisted,
+			      int64_t due_ms, int64_t own_ms);
 /* Appends the member's name (or else its address) to a comma-separated list
  * that begins with `label`, and increments *count. After ten names, the list
  * ends with "and more". */

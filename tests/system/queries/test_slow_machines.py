@@ -1,0 +1,144 @@
+"""One machine on a full line does not use up the time of the others (R31)."""
+
+import signal
+import socket
+import threading
+
+import pytest
+from machine_helpers import gather, machine, ping, switch_off
+from net import PEER, free_port, passed, wait_until, within
+from proxy import Proxy
+from rollout_helpers import Command
+
+pytestmark = pytest.mark.slow
+SELL = {"peer__tags": "role=till", "queries__sell": "touch sold"}
+
+
+class FullLine(Proxy):
+    """While it is full, the machine's answers after the handshake arrive byte by byte. That is
+    progress, so no timeout ends the wait for them."""
+
+    def __init__(self, host):
+        self.clear = threading.Event()
+        self.clear.set()
+        super().__init__(host)
+
+    def _pass(self, a, b, kept, forth):
+        if forth:
+            return super()._pass(a, b, kept, forth)
+        with a, b:
+            try:
+                a.settimeout(None)
+                b.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                b.sendall(a.recv(65536))
+                while data := a.recv(65536 if self.clear.wait(0.12) else 1):
+                    b.sendall(data)
+            except OSError:
+                pass
+
+
+@pytest.fixture
+def line(net):
+    proxy = FullLine(net.host)
+    yield proxy
+    proxy.clear.set()
+    proxy.close()
+
+
+@pytest.fixture
+def hosts(net, line):
+    """A server, and a shop that is dialed through the line."""
+    net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
+    net.start_seeds(1)
+    server, = gather(net, machine(net, "server", overlay__dial_timeout="10m", **SELL))
+    shop = machine(net, "shop", peer__advertise=line.address, **SELL)
+    line.target = shop.listen
+    shop.up()
+    server.wait_status(machines=2)
+    wait_until(lambda: ping(server, "--all") == (0, ["server ok", "shop ok"]), 20)
+    return server, shop
+
+
+def remove_seed(net, host):
+    config = host.directory / "config.ini"
+    config.write_text(config.read_text().replace(net.seeds[0], f"{net.host}:{free_port(net.host)}"))
+
+
+def restart_unlisted(net, line, shop, **settings):
+    """Restarts the shop without a seed or a neighbor, so that it cannot register."""
+    shop.down()
+    wait_until(lambda: line.address not in net.known(), 20)
+    shop.set(peer__state_dir="", **settings)
+    remove_seed(net, shop)
+    shop.up()
+
+
+@pytest.mark.parametrize("options, expected", [
+    (["--all"], ["server ok", "shop expired"]),
+    (["--tag", "role=till"], ["server ok", "shop expired"]),
+    (["--machine", "shop"], ["shop expired"])], ids=["all", "tag", "machine"])
+def test_a_query_ends_at_its_wait(hosts, line, options, expected):
+    def ask():
+        with within(9):
+            return ping(server, *options, "--wait=2")
+    server, _ = hosts
+    line.clear.clear()
+    wait_until(lambda: ask() == (1, expected), 20)
+
+
+@pytest.mark.parametrize("settings, expected", [
+    ({}, (0, ["server ok", "shop ok"])),
+    ({"peer__name": "other"}, (1, ["server ok", "shop absent"])),
+    ({"peer__tags": "role=kiosk"}, (0, ["server ok"]))], ids=["same", "name", "tags"])
+def test_an_unlisted_machine_is_asked_beside_the_members(net, hosts, line, settings, expected):
+    """It is sent the query only if it still has its name and the selected tags."""
+    def ask():
+        line.clear.clear()
+        asked = Command(server, True, "query", "sell", "--all", "--tag=role=till", "--json",
+                        "--wait=10m")
+        with within(9):
+            wait_until(asked.rows, what="the server has answered")
+        line.clear.set()
+        return asked.end()
+    server, shop = hosts
+    restart_unlisted(net, line, shop, **settings)
+    # If the asker pauses, the probe can time out before it has seen any progress.
+    wait_until(lambda: ask() == expected, 30)
+    assert (shop.directory / "sold").exists() == (not settings)
+
+
+def test_a_list_does_not_wait_longer_than_its_wait(net, hosts, line):
+    server, shop = hosts
+    restart_unlisted(net, line, shop)
+    line.clear.clear()
+    with within(9):
+        assert b"absent" in server.run("members", "--all", "--wait=1").stdout
+
+
+def test_a_round_that_is_held_up_finds_a_machine_that_returns(net, hosts, line):
+    server, _ = hosts
+    kiosk, = gather(net, machine(net, "kiosk"), machines=3)
+    server.wait_status(machines=3)
+    switch_off(net, kiosk)
+    line.clear.clear()
+    asked = Command(server, True, "put", "k", "1", "--confirm", "--all", "--json", "--wait=12")
+    is_wait_over = passed(13)
+    wait_until(passed(3), what="the first round should have ended")
+    kiosk.up()
+    wait_until(is_wait_over, 20)
+    line.clear.set()
+    assert "kiosk ok" in asked.end()[1]
+
+
+def test_a_relayed_machine_is_not_told_to_open_its_port(net):
+    net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
+    net.start_seeds(1, seed__period="500ms")
+    server, = gather(net, machine(net, "server"))
+    shop = machine(net, "shop", peer__relay="yes").up()
+    wait_until(lambda: ping(server) == (0, ["server ok", "shop ok"]))
+    server.wait_status(machines=2, neighbors=1)
+    remove_seed(net, shop)  # It keeps its link, but loses its tunnel.
+    shop.process.send_signal(signal.SIGHUP)
+    note = b"shop: linked, but cannot be dialed; the line may be full"
+    wait_until(lambda: note in server.run("query", "ping", "--all").stderr, 30)
+    wait_until(lambda: note in server.run("members", "--all").stderr)
