@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import client
 import pytest
 from machine_helpers import gather, machine, ping, switch_off
-from net import PEER, wait_until, within
+from net import PEER, holds, wait_until, within
 from proxy import Proxy
 
 T = 60
@@ -422,6 +422,17 @@ def test_a_namesake_is_forgotten_with_the_seed_that_has_listed_it(net):
     wait_until(lambda: not claims_unique(office.listen))
     seed.kill()
     wait_until(lambda: claims_unique(office.listen))
+
+
+def test_a_restarted_seed_with_an_incomplete_list_does_not_rule_out_a_namesake(net):
+    seed, = net.start_seeds(1, seed__period="500ms")
+    office, = gather(net, machine(net, "office"))
+    net.fake().register(net.seeds[0], about="office role=copy")
+    wait_until(lambda: not claims_unique(office.listen))
+    seed.kill()
+    net.seed(0, settings={"seed.period": "10m"})  # Its list is incomplete for one period.
+    wait_until(lambda: office.listen in net.known() and not claims_unique(office.listen))
+    holds(lambda: not claims_unique(office.listen), 1.5)
 
 
 def test_an_office_that_is_short_of_descriptors_keeps_no_connection(net):
