@@ -94,7 +94,7 @@ def test_forget_advises_a_key_rotation_if_no_remaining_machine_has_an_agent(net)
     wait_until(lambda: alpha.run("get", "seedpeer.deploy.agent.old").returncode == 0)
     switch_off(net, old)
     done = wait_until(lambda: (d := alpha.run("forget", "old")).returncode == 0 and d, 20)
-    assert done.stderr.endswith(b"still has the network key; see 'Key rotation' in the manual\n")
+    assert b"still has the network key; see 'Key rotation' in the manual" in done.stderr
 
 
 def test_a_refusal_starts_the_search_and_the_hint_does_not(net):

@@ -1,4 +1,5 @@
-"""`doctor` says what a full disk lacks, and blames only what has filled it."""
+"""`doctor` says what a full disk lacks, and blames only what has filled it. The manual's remedy
+for a full journal works."""
 
 import errno
 import itertools
@@ -67,3 +68,18 @@ def test_a_lack_of_inodes_is_called_that(net):
             (disk / f"session-{i}").touch()
     assert full.value.errno == errno.ENOSPC
     assert re.search(r"has run out of inodes, with 3\d\.\d of 40 MiB free", texts(shop, "disk"))
+
+
+def test_a_journal_that_has_filled_the_disk_shrinks_with_a_lower_limit_and_some_room(net):
+    office, shop, disk = office_and_shop(net)
+    (disk / "old.log").write_bytes(bytes(10 * MIB))
+    office.send([f"{i:05}" * 1000 for i in range(8000)], wait=60)
+    shop.wait_status(store_messages=8000, journal_up=0)
+    shop.reload(gossip__store_bytes="4M")
+    (disk / "old.log").unlink()
+
+    def has_shrunk():
+        office.send(["next"], wait=30)
+        return sum(path.stat().st_size for path in disk.glob("messages.db*")) < 20 * MIB
+    wait_until(has_shrunk, 60)
+    shop.wait_status(journal="ok")
