@@ -22,12 +22,12 @@ static long long read_next_file(struct spool *s, long long seq,
 				struct post_file *f)
 {
 	sqlite3_stmt *select = spool_rows_after(&s->db, seq);
-	struct spool_row r = { 0 };
+	struct spool_row r;
+	bool found = spool_row_next(&s->db, select, &r);
 
-	if (spool_row_next(&s->db, select, &r) &&
-	    !post_file_decode(r.post.data, f))
+	if (found && !post_file_decode(r.post.data, f))
 		s->db.fault = "a post is not a file";
-	return small_db_finish(&s->db, select) ? r.seq : 0;
+	return small_db_finish(&s->db, select) && found ? r.seq : 0;
 }
 
 /* --- adding a file --- */
