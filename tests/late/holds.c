@@ -9,12 +9,14 @@
  * tests/invariants wraps that function already, choose a neighboring one. */
 #include "invariants/invariant.h"
 
+#include "engine/files/content_impl.h"
 #include "engine/gateway/rpc_post.h"
 #include "io/admin/control.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <string.h>
 #include <unistd.h>
 
 #define LOOK_MS 10
@@ -22,6 +24,8 @@
 
 WRAP(control_begin);
 WRAP(rpc_post);
+WRAP(storage_fsync_path);
+WRAP(storage_fsync_and_close);
 
 static void hold(const char *order, const char *sign)
 {
@@ -53,4 +57,21 @@ enum rpc_status __wrap_rpc_post(struct rpc_call *c)
 
 	HOLD("post queued");
 	return status;
+}
+
+/* A download has all its pieces, in its partial file. */
+int __wrap_storage_fsync_path(const char *path)
+{
+	const char *suffix = strrchr(path, '.');
+
+	if (suffix != NULL && strcmp(suffix, PARTIAL_SUFFIX) == 0)
+		HOLD("before a fetched file's sync");
+	return __real_storage_fsync_path(path);
+}
+
+/* A download is synced and has its final name, but is not whole yet. */
+int __wrap_storage_fsync_and_close(int fd)
+{
+	HOLD("before the sync of a fetched file's name");
+	return __real_storage_fsync_and_close(fd);
 }

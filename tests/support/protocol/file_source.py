@@ -1,5 +1,6 @@
 """Files, and a mock that serves them to a daemon."""
 
+import base64
 import os
 import time
 
@@ -91,6 +92,42 @@ class FileSource:
             data = link.file.list if "list" in got.fields else link.file.data
             self.sent += got["length"] * (data is link.file.data)
             send(link, "Part", data[got["offset"]:][:got["length"]], length=got["length"])
+
+
+class BatchSource(FileSource):
+    """It understands `next`. With `holds`, a connection is silent from the first one."""
+
+    def __init__(self, *arguments, holds=False):
+        self.batched, self.held, self.holds = [], [], holds
+        super().__init__(*arguments)
+
+    def answer(self, link, got):
+        if self.holds and ("next" in got.fields or any(link is held for held, _ in self.held)):
+            self.held.append((link, got))
+        elif got.type == "Get File":
+            self.describe(link, got)
+        elif got.type != "Get Part" or link.file:
+            super().answer(link, got)
+
+    def describe(self, link, got):
+        link.file = self.files.get(got["file"])
+        (self.batched if "next" in got.fields else self.asked).append(got["file"])
+        if not link.file:
+            send(link, "File", state="unknown")
+        elif "next" in got.fields:
+            send(link, "File", state="whole", pieces=base64.b64encode(link.file.list).decode())
+        else:
+            send(link, "File", state="whole", next=True)
+
+
+def small_files(count=40):
+    return [File(9000 + i) for i in range(count)]
+
+
+def all_arrive(files, host):
+    for file in files:
+        file.arrives(host)
+    host.wait_status(files_missing=0)
 
 
 def half_fetched(net, limit=8 * PIECE, **settings):

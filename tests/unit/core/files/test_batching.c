@@ -68,6 +68,13 @@ TEST(only_a_long_batch_looks_for_another_source)
 	assert_false(batching_wants_new_source(21499, 150, 1));
 }
 
+TEST(only_a_few_small_files_are_synced_side_by_side)
+{
+	assert_true(batching_syncs_aside(65536, 15));
+	assert_false(batching_syncs_aside(65537, 1));
+	assert_false(batching_syncs_aside(1, 16));
+}
+
 TEST(only_small_files_that_nobody_awaits_share_a_relayed_connection)
 {
 	assert_true(batching_can_share_conn(BATCH_FILE_BYTES, 1, false));
