@@ -40,7 +40,8 @@ def test_a_file_is_whole_only_after_both_syncs(net, point):
         assert {file.state(host) for file in files} == {"fetching"}
         assert "fetched" not in host.process.synced_log()
         assert renamed(host, files) == expected
-    all_arrive(files, host)
+    for file in files:
+        file.becomes_whole(host)
     assert host.process.synced_log().count("fetched") == len(files)
 
 
