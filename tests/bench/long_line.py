@@ -35,12 +35,12 @@ QUICK_DIVISOR = 50
 Figures = dict[str, float]  # by unit
 
 
-class Line(NamedTuple):
+class Bottleneck(NamedTuple):
     mbit: int  # in each direction
     queue_ms: int  # a packet that would wait longer is dropped
 
 
-LONG = Line(40, ROUND_TRIP_MS)
+LONG = Bottleneck(40, ROUND_TRIP_MS)
 
 
 @contextmanager
@@ -292,7 +292,7 @@ JOBS = {"files": (100, "small files", Ours, Ours.files, FarRsync, FarRsync.fetch
 
 
 def measure(system: type, load: Callable[..., Figures], count: int, given: Namespace,
-            line: Line = LONG) -> Figures:
+            line: Bottleneck = LONG) -> Figures:
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, \
             namespaces.Hosts(FAR + 1) as hosts, \
             closing(system(Path(directory), hosts, given)) as cluster:

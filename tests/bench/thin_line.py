@@ -7,11 +7,11 @@ and without `[store] compress`; NATS has its default settings, with which it com
 from argparse import Namespace
 
 from clusters import NATS_SERVER
-from long_line import QUICK_DIVISOR, Figures, Line, Mirror, measure
+from long_line import QUICK_DIVISOR, Figures, Bottleneck, Mirror, measure
 from readings import Compressed, PostedReadings, SourcedStream, beside_nats, obstacle
 from rows import Row
 
-THIN, COUNT = Line(mbit=2, queue_ms=500), 10_000
+THIN, COUNT = Bottleneck(mbit=2, queue_ms=500), 10_000
 OURS = PostedReadings, Compressed
 # Each job has our load, and the reference with its load.
 JOBS = {"waiting posts": (PostedReadings.send_backlog, SourcedStream, SourcedStream.send_backlog),
