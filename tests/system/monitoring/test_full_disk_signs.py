@@ -34,22 +34,26 @@ def texts(host, subject):
     return "\n".join(f"{f['text']}; {f.get('cure')}" for f in host.diagnosis(subject))
 
 
+def about_disk(host):
+    return "".join(line for line in texts(host, "state").splitlines() if "the disk of" in line)
+
+
 def test_a_disk_that_another_program_has_filled_is_not_blamed_on_files_or_the_hook(net):
     office, shop, disk = office_and_shop(net)
     assert put(shop, "report", bytes(200_000))[0] == 0
-    assert texts(shop, "disk") == ""
+    assert about_disk(shop) == ""
     (disk / "video").write_bytes(bytes(36 * MIB))
     offer_file_without_room(office, shop)
     shop.wait_status(values_failed=1)
     assert re.search(r"has [23]\.\d of 40 MiB free, and the network's files take 0\.2 MiB",
-                     texts(shop, "disk"))
+                     about_disk(shop))
     assert "space that files take" not in texts(shop, "files")
     assert [f["finding"] for f in shop.diagnosis("hook")] == ["wrong"]
     assert texts(shop, "hook").endswith("waits for 1 file that cannot be stored: file~list; "
                                         "it runs by itself once there is room")
     (disk / "video").unlink()
     wait_until(lambda: texts(shop, "hook") == "", 60)
-    assert texts(shop, "disk") == ""
+    assert about_disk(shop) == ""
 
 
 def test_files_are_named_if_they_have_filled_the_disk(net):
@@ -57,17 +61,17 @@ def test_files_are_named_if_they_have_filled_the_disk(net):
     assert put(shop, "video", bytes(34 * MIB))[0] == 0
     offer_file_without_room(office, shop)
     assert re.search(r"space that files take, 9\d% is from shop", texts(shop, "files"))
-    assert "files take 34.0 MiB" in texts(shop, "disk")
+    assert "files take 34.0 MiB" in about_disk(shop)
 
 
 def test_a_lack_of_inodes_is_called_that(net):
     _, shop, disk = office_and_shop(net)
-    assert texts(shop, "disk") == ""
+    assert about_disk(shop) == ""
     with pytest.raises(OSError) as full:
         for i in itertools.count():
             (disk / f"session-{i}").touch()
     assert full.value.errno == errno.ENOSPC
-    assert re.search(r"has run out of inodes, with 3\d\.\d of 40 MiB free", texts(shop, "disk"))
+    assert re.search(r"has run out of inodes, with 3\d\.\d of 40 MiB free", about_disk(shop))
 
 
 def test_a_journal_that_has_filled_the_disk_shrinks_with_a_lower_limit_and_some_room(net):
