@@ -47,6 +47,7 @@ arrivals() {
 	eventually on_all "$(has_reloaded_for first)"
 	on shop17 'seedpeer-peer check &>said; ! grep ignored said'
 	on shop17 '! runuser -u seedpeer -- systemctl --no-ask-password restart ssh'
+	on shop17 '! runuser -u seedpeer -- systemctl --no-ask-password restart nginx'
 	push_a_wrong_group
 	upload_and_check second
 	open_shop_without_ssh shop18
