@@ -25,7 +25,6 @@
 WRAP(control_begin);
 WRAP(rpc_post);
 WRAP(storage_fsync_path);
-WRAP(storage_fsync_and_close);
 
 static void hold(const char *order, const char *sign)
 {
@@ -59,19 +58,16 @@ enum rpc_status __wrap_rpc_post(struct rpc_call *c)
 	return status;
 }
 
-/* A download has all its pieces, in its partial file. */
+/* A download has all its pieces, in its partial file. Later it has its final
+ * name, and the folder is synced with content.mu locked. An upload and the
+ * daemon's start also sync that folder. */
 int __wrap_storage_fsync_path(const char *path)
 {
-	const char *suffix = strrchr(path, '.');
+	const char *name = strrchr(path, '/');
 
-	if (suffix != NULL && strcmp(suffix, PARTIAL_SUFFIX) == 0)
+	if (name != NULL && strstr(name, PARTIAL_SUFFIX) != NULL)
 		HOLD("before a fetched file's sync");
+	if (name != NULL && strcmp(name, "/files") == 0)
+		HOLD("before the sync of a file's name");
 	return __real_storage_fsync_path(path);
-}
-
-/* A download is synced and has its final name, but is not whole yet. */
-int __wrap_storage_fsync_and_close(int fd)
-{
-	HOLD("before the sync of a fetched file's name");
-	return __real_storage_fsync_and_close(fd);
 }

@@ -26,13 +26,8 @@ class File:
         return host.journal.parent / "files" / (self.id + suffix)
 
     def arrives(self, host, seconds=DEADLINE):
-        """Waits for the content under its final name, which may not be synced yet."""
-        wait_until(self.path(host).exists, seconds, "the file has its final name")
+        wait_until(self.path(host).exists, seconds, "the file is whole")
         assert self.path(host).read_bytes() == self.data
-
-    def becomes_whole(self, host):
-        self.arrives(host)
-        wait_until(lambda: self.state(host) == "whole")
 
     def plant(self, host):
         """Leaves the content in the folder of a stopped daemon."""

@@ -1,18 +1,20 @@
 """A fetched file is synced, and then its name. Small files do so side by side (R29)."""
 
+import contextlib
 import errno
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import client
 import pytest
-from file_source import BatchSource, File, all_arrive, ask, small_files
+from file_source import BatchSource, File, all_arrive, ask, small_files, stored
 from fixtures import preloaded
 from journal_host import overwrite
 from net import holds, wait_until
-from value_host import single
+from value_host import ValueHost, answer_as_neighbor, single
 
 CONTENT_SYNC = "before a fetched file's sync"
-NAME_SYNC = "before the sync of a fetched file's name"
+NAME_SYNC = "before the sync of a file's name"
 SMALL = 64 * 1024
 JOBS_MAX = 16
 PLACES = 4  # of the scheduler, which syncs the files that come outside a batch
@@ -28,73 +30,142 @@ def renamed(host, files):
     return [file for file in files if file.path(host).exists()]
 
 
-@pytest.mark.parametrize("point", [CONTENT_SYNC, NAME_SYNC], ids=["content", "name"])
-def test_a_file_is_whole_only_after_both_syncs(net, point):
+def await_bytes(host, files):
+    host.wait_status(files_received_bytes=sum(file.size + len(file.list) for file in files))
+
+
+@contextlib.contextmanager
+def before_its_sync(host, file):
+    """Yields the file's source while the file is complete, but not synced."""
+    with host.held(CONTENT_SYNC) as reached:
+        source = offer(host, file)
+        reached()
+        yield source
+
+
+def test_a_file_is_not_renamed_before_its_content_is_synced(net):
     host, files = single(net), small_files(8)
-    with host.held(point) as reached:
+    with host.held(CONTENT_SYNC) as reached:
         offer(host, *files)
         reached()
-        host.wait_status(files_received_bytes=sum(file.size + len(file.list) for file in files))
-        expected = files if point == NAME_SYNC else []
-        wait_until(lambda: renamed(host, files) == expected)
+        await_bytes(host, files)
         assert {file.state(host) for file in files} == {"fetching"}
-        assert "fetched" not in host.process.synced_log()
-        assert renamed(host, files) == expected
-    for file in files:
-        file.becomes_whole(host)
+        assert not renamed(host, files) and "fetched" not in host.process.synced_log()
+    all_arrive(files, host)
     assert host.process.synced_log().count("fetched") == len(files)
 
 
-def test_a_failed_sync_of_the_folder_discards_the_files(net):
-    host, files = single(net), small_files(8)
+def test_a_file_is_not_handed_out_before_its_name_is_synced(net):
+    host, file = single(net), File(9000)
+    answer_as_neighbor(host)  # or a download would wait for the network's values
+    host.wait_status(values_complete=1)
+    with ThreadPoolExecutor() as pool:
+        with host.held(NAME_SYNC) as reached:
+            offer(host, file)
+            reached()
+            assert file.path(host).exists()
+            state = pool.submit(file.state, host)
+            download = pool.submit(host.run, "download", file.key, "-")
+            holds(lambda: not state.done() and not download.done(), 1)
+        assert state.result() == "whole"
+        assert (download.result().returncode, download.result().stdout) == (0, file.data)
+
+
+def traced_folder_syncs(net, **env):
+    """Returns a daemon, and a function that lists the entries of its folder at each sync."""
+    host = single(net)
     File().put(host)  # creates the folder
-    host.env = {**preloaded("sync_shim", host.directory), "SYNC_ERRNO": str(errno.EIO)}
+    trace = host.directory / "syncs"
+    host.env = {**preloaded("sync_shim", host.directory), "SYNC_TRACE": str(trace), **env}
     host.restart()
-    offer(host, *files)
+    return host, lambda: [line.split("\t") for line in trace.read_text().splitlines()
+                          if "/files\t" in line]
+
+
+def sync_together(host, files):
+    """Offers the files, and holds the folder's first sync until all of them wait for it."""
+    with contextlib.ExitStack() as content:
+        content.enter_context(host.held(CONTENT_SYNC))
+        offer(host, *files)
+        await_bytes(host, files)
+        with host.held(NAME_SYNC) as reached:
+            content.close()
+            reached()
+            holds(host.process.running, 1)  # the others sync their content meanwhile
+
+
+def test_files_share_the_sync_of_the_folder(net):
+    (host, syncs), files = traced_folder_syncs(net), small_files(8)
+    before = len(syncs())
+    sync_together(host, files)
+    all_arrive(files, host)
+    assert len(syncs()) - before <= 2
+    assert {file.id for file in files} <= set(syncs()[-1])
+
+
+def test_a_failed_sync_of_the_folder_discards_all_its_files(net):
+    (host, _), files = traced_folder_syncs(net, SYNC_ERRNO=str(errno.EIO)), small_files(8)
+    sync_together(host, files)
     for file in files:
         host.process.wait_log(f"cannot store .*{file.id}")
     wait_until(lambda: not renamed(host, files))
     assert "fetched" not in host.process.synced_log()
 
 
-def test_a_neighbor_gets_a_piece_between_the_rename_and_the_end(net):
-    host, file = single(net), File(9000)
-    with host.held(NAME_SYNC) as reached, client.Conn(host.listen) as conn:
-        offer(host, file)
-        reached()
-        assert ask(conn, "Get File", file=file.ref)["state"] == "fetching"
-        assert ask(conn, "Get Part", offset=0, length=file.size)["length"] == file.size
-        while len(conn.held) < file.size:
-            conn.held += conn.sock.recv(file.size) or pytest.fail("the piece is cut short")
-        assert conn.held == file.data
+def test_a_failed_rename_spares_the_other_files(net):
+    host, (blocked, *others) = single(net), small_files(8)
+    File().put(host)  # creates the folder
+    blocked.path(host).mkdir()
+    sync_together(host, [blocked, *others])
+    host.process.wait_log(f"cannot store .*{blocked.id}")
+    wait_until(lambda: {file.state(host) for file in others} == {"whole"})
+    assert f"fetched {blocked.ref}" not in host.process.synced_log()
 
 
-def test_a_file_found_damaged_during_the_sync_of_its_name_loses_that_name(net):
-    host, file = single(net), File(9000)
-    with host.held(NAME_SYNC) as reached, client.Conn(host.listen) as conn:
-        source = offer(host, file)
-        reached()
-        source.files = {}
-        overwrite(file.path(host), 0, bytes(16))
-        ask(conn, "Get File", file=file.ref)
+def test_the_sync_of_the_folder_skips_a_file_whose_own_sync_has_failed(net):
+    net.start_seeds(1)
+    host, (bad, *others) = ValueHost(net, faulty_disk=True), small_files(8)
+    host.env["DISK_SHIM_FILE"] = bad.id
+    with host.up().disk("sync"):
+        sync_together(host, [bad, *others])
+        host.process.wait_log(f"cannot store .*{bad.id}")
+        wait_until(lambda: {file.state(host) for file in others} == {"whole"})
+        assert f"fetched {bad.ref}" not in host.process.synced_log()
+
+
+def test_a_file_found_damaged_during_its_sync_does_not_get_its_name(net):
+    host, damaged, other = single(net), File(9000), File(9001)
+    with before_its_sync(host, damaged) as source, client.Conn(host.listen) as conn:
+        source.files = {other.ref: other}
+        source.announce(other)
+        await_bytes(host, [damaged, other])
+        overwrite(damaged.path(host, ".part"), 0, bytes(16))
+        ask(conn, "Get File", file=damaged.ref)
         with pytest.raises(client.Ended):
             ask(conn, "Get Part", offset=0, length=16)
         host.process.wait_log("is damaged")
-    wait_until(lambda: not file.path(host).exists())
-    assert file.path(host, ".part").read_bytes()[16:] == file.data[16:]
-    assert file.state(host) == "fetching" and "fetched" not in host.process.synced_log()
-    BatchSource(net, host, file)
-    all_arrive([file], host)
+    other.arrives(host)
+    holds(lambda: not damaged.path(host).exists(), 1)
+    BatchSource(net, host, damaged)
+    all_arrive([damaged], host)
 
 
-def test_a_file_uploaded_during_the_sync_of_its_name_keeps_that_name(net):
+def test_a_file_uploaded_during_its_sync_stays(net):
     host, file = single(net), File(9000)
-    with host.held(NAME_SYNC) as reached:
-        offer(host, file)
-        reached()
+    with before_its_sync(host, file):
         host.succeeds("put", "file~same", "--file=-", input=file.data)
     host.down()
+    assert stored(host) == {file.id + suffix for suffix in ("", ".list", ".key")}
     assert file.path(host).read_bytes() == file.data
+
+
+def test_a_file_deleted_during_its_sync_leaves_nothing(net):
+    host, file = single(net), File(9000)
+    with before_its_sync(host, file) as source:
+        source.announce(file, deleted=True)
+        wait_until(lambda: file.state(host) == "unknown")
+    wait_until(lambda: not stored(host))
+    host.wait_status(files_bytes=0, files_missing=0)
 
 
 @pytest.mark.slow
@@ -102,31 +173,34 @@ def test_a_file_uploaded_during_the_sync_of_its_name_keeps_that_name(net):
                                                (SMALL + 1, 1, 1 + PLACES)], ids=["small", "large"])
 def test_only_a_limited_number_of_small_files_are_synced_side_by_side(net, size, least, most):
     host, files = single(net), [File(size) for _ in range(3 * JOBS_MAX)]
-    with host.held(NAME_SYNC):
+
+    def received():
+        return host.status()["files_received_bytes"] // size
+
+    with host.held(CONTENT_SYNC):
         offer(host, *files)
-        wait_until(lambda: len(renamed(host, files)) >= least)
-        holds(lambda: len(renamed(host, files)) <= most, 3)
+        wait_until(lambda: received() >= least)
+        holds(lambda: received() <= most, 3)
     all_arrive(files, host)
 
 
 def test_files_that_are_being_synced_leave_the_turn_to_another(net):
     host, files, large = single(net), small_files(10), File()
-    with host.held(NAME_SYNC):
+    with host.held(CONTENT_SYNC):
         source = offer(host, *files)
-        wait_until(lambda: renamed(host, files) == files)
+        await_bytes(host, files)
         source.files[large.ref] = large
         source.announce(large)
-        wait_until(large.path(host).exists)
+        await_bytes(host, [*files, large])
     all_arrive([*files, large], host)
 
 
-@pytest.mark.parametrize("point", [CONTENT_SYNC, NAME_SYNC], ids=["content", "name"])
-def test_a_stop_waits_for_the_running_syncs(net, point):
+def test_a_stop_waits_for_the_running_syncs(net):
     host, files = single(net), small_files(8)
-    with host.held(point) as reached:
+    with host.held(CONTENT_SYNC) as reached:
         offer(host, *files)
         reached()
-        host.wait_status(files_received_bytes=sum(file.size + len(file.list) for file in files))
+        await_bytes(host, files)
         host.process.send_signal(signal.SIGTERM)
         holds(host.process.running, 1)
     assert host.process.wait() == 0

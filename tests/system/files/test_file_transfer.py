@@ -119,7 +119,7 @@ def test_a_faulty_neighbor_does_not_spoil_the_piece_of_the_writer(net):
 def test_a_holder_serves_no_damage_and_repairs_it(net, suffix):
     host, file = single(net), File()
     source = FileSource(net, host, file).announce(file)
-    file.becomes_whole(host)
+    file.arrives(host)
     overwrite(file.path(host, suffix), 0, bytes(16))
     with client.Conn(host.listen) as conn:
         assert ask(conn, "Get File", file=file.ref)["state"] == "whole"
@@ -153,7 +153,7 @@ def test_the_repair_of_an_oversized_file_frees_its_excess_quota(net):
 def test_limits_of_a_source(net):
     host, file = single(net), File()
     FileSource(net, host, file).announce(file)
-    file.becomes_whole(host)
+    file.arrives(host)
     with contextlib.ExitStack() as stack:
         conns = [stack.enter_context(client.Conn(host.listen)) for _ in range(17)]
         states = [ask(conn, "Get File", file=file.ref)["state"] for conn in conns]

@@ -212,7 +212,7 @@ def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net, int
     host, old, new = single(net), File(), File()
     old.key, new.key = (f"file~seedpeer.deploy.content.app.{serial}" for serial in (1, 2))
     source = FileSource(net, host, old).announce(old)
-    old.becomes_whole(host)
+    old.arrives(host)
     source.link.close()
     source = FileSource(net, host)
     write(source, old.key, "", 2 if interrupted else 1 << 50)
