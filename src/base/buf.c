@@ -343,8 +343,9 @@ static const struct shown {
 static size_t wide_length(const unsigned char *p, size_t n)
 {
 	size_t len = utf8_sequence(p, n);
+	bool is_control = len == 2 && p[0] == 0xc2 && p[1] < 0xa0;
 
-	return (p[0] == 0xc2 && p[1] < 0xa0) || misleads(p, len) ? 0 : len;
+	return is_control || misleads(p, len) ? 0 : len;
 }
 
 /* Adding 1 finds DEL, and subtracting a blank finds the control characters. */

@@ -72,12 +72,15 @@ static void try_batch(struct bytes in)
 
 static void try_name(struct bytes name)
 {
+	/* Unlike `text`, the input ends without a NUL that hides an overrun. */
+	bool is_valid = post_file_is_valid_name((const char *)name.at, name.n);
 	struct buf text = { 0 };
 	struct post_file f;
 
 	buf_str(&text, "1 " SUM " ");
 	buf_add(&text, name.at, name.n);
-	if (post_file_decode(bytes_of(&text), &f)) {
+	assert_int_equal(post_file_decode(bytes_of(&text), &f), is_valid);
+	if (is_valid) {
 		assert_int_equal(strlen(f.name), name.n);
 		check_names(&f, about_name_fault(f.name) == NULL ? f.name : "");
 	}

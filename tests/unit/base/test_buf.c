@@ -208,6 +208,21 @@ TEST(makes_every_pair_of_bytes_harmless)
 	buf_free(&b);
 }
 
+/* Nothing follows `pair`, so AddressSanitizer sees a read past its end. */
+TEST(printable_bytes_are_those_that_are_shown_unchanged)
+{
+	struct buf b = { 0 };
+
+	for (unsigned v = 0; v < 0x10000; v++) {
+		char pair[2] = { (char)(v >> 8), (char)v };
+
+		buf_reset(&b);
+		buf_visible(&b, pair, 2);
+		assert_int_equal(is_printable(pair, 2), b.len == 2);
+	}
+	buf_free(&b);
+}
+
 TEST(json_is_one_line_for_every_reader)
 {
 	static const char *const t[][2] = {
