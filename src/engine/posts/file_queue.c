@@ -153,7 +153,7 @@ static void add_piece(struct post_queue *q, long long seq,
 		q->spool.db.fault = UNREADABLE;
 		return;
 	}
-	q->transfer.doubts_copy &= !begins;
+	q->transfer.doubts_copy &= !begins || p.is_lost;
 	post_batch_add_piece(out, &p);
 	f->bytes = out->len;
 }

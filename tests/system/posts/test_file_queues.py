@@ -93,6 +93,22 @@ def test_a_transfer_resumes_after_a_kill(net, killed):
     assert bytes_written(office) - before < 3 * MB
 
 
+@pytest.mark.root  # only root may read the counters of a daemon
+def test_a_damaged_copy_is_not_sent_again_if_its_loss_cannot_be_recorded(net):
+    shop, office = shop_and_office(net)
+    office.down()
+    shop.post("a", bytes(2 * MB))
+    copy, = shop.copies()
+    copy.write_bytes(b"?" * 2 * MB)
+    obstacle = copy.with_suffix(".lost")
+    obstacle.mkdir()
+    office.up()
+    shop.process.wait_log("Is a directory", 40)
+    obstacle.rmdir()
+    wait_until(lambda: office.losses() == ["lacks shop/a"], 40)
+    assert bytes_written(office) < 3 * MB
+
+
 @pytest.mark.slow
 def test_the_wait_counts_only_time_without_progress(net):
     shop, office = shop_and_office(net, shims=True)
