@@ -5,9 +5,9 @@
  *   slow.CALL   the call first waits for 100 ms
  *   fail.CALL   the call fails with EIO
  *
- * CALL is write, pread or sync. The link's target is "SIZE TEXT": it applies to
- * regular files that have at least SIZE bytes, and TEXT in their path. Each
- * held or failed call adds a byte to the file path.hits. */
+ * CALL is write, pread, sync or chmod. The link's target is "SIZE TEXT": it
+ * applies to regular files (for chmod, also folders) with at least SIZE bytes,
+ * and TEXT in their path. Each held or failed call adds a byte to path.hits. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -35,7 +35,8 @@ static bool applies(const char *link, int fd)
 
 	(void)snprintf(self, sizeof self, "/proc/self/fd/%d", fd);
 	return readlink(link, rule, sizeof rule - 1) > 0 &&
-	       fstat64(fd, &st) == 0 && S_ISREG(st.st_mode) &&
+	       fstat64(fd, &st) == 0 &&
+	       (S_ISREG(st.st_mode) || strstr(link, ".chmod") != NULL) &&
 	       st.st_size >= strtoll(rule, &text, 10) &&
 	       readlink(self, path, sizeof path - 1) > 0 &&
 	       strstr(path, text + 1) != NULL;
@@ -89,6 +90,11 @@ ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
 {
 	return pread64(fd, buf, nbytes, offset);
+}
+
+int fchmod(int fd, mode_t mode)
+{
+	return GUARD("chmod", fchmod, fd, mode);
 }
 
 int fsync(int fd)

@@ -98,16 +98,27 @@ def test_the_group_gets_the_rights_that_the_folder_gives_it(net, top, below):
     assert file.st_gid == own.st_gid == office.folder.stat().st_gid
 
 
-@pytest.mark.parametrize("found, then", [(0o1750, 0o770), (0o700, 0o700), (0o1770, 0o1770)],
-                         ids=["left by a kill", "made private", "made sticky"])
-def test_only_an_unfinished_folder_of_a_machine_gets_a_new_mode(net, found, then):
+def test_an_unfinished_folder_of_a_machine_gets_its_mode_after_a_kill(net):
+    shop, office = shop_and_office(net, shims=True)
+    office.folder.chmod(0o770)
+    with office.fault("hold.chmod", "/in/shop") as reached:
+        poster = shop.start_post("a", b"x", *CONFIRM)
+        reached()
+        office.process.kill()
+    office.up()
+    assert poster.wait(90) == 0
+    assert (office.folder / "shop").stat().st_mode & 0o1777 == 0o770
+
+
+@pytest.mark.parametrize("mode", [0o700, 0o1770], ids=["private", "sticky"])
+def test_a_mode_that_was_chosen_for_a_folder_of_a_machine_stays(net, mode):
     shop, office = shop_and_office(net)
     office.folder.chmod(0o770)
     own = office.folder / "shop"
     own.mkdir()
-    own.chmod(found)
+    own.chmod(mode)
     shop.post("a", b"x", *CONFIRM)
-    assert own.stat().st_mode & 0o1777 == then
+    assert own.stat().st_mode & 0o1777 == mode
 
 
 def test_a_file_without_room_waits_while_a_smaller_one_passes(net):

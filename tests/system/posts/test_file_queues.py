@@ -30,9 +30,10 @@ def test_files_are_shown_and_moved_whole_but_never_among_lines(net):
     for words in "show typo office", "drop typo office", "move typo office other office":
         done = shop.run("to", "posts", *words.split())
         assert done.returncode != 0 and b"add a /" in done.stdout + done.stderr, words
-    for words in ("move typo/ office reports office", "move lines office reports/ office",
-                  "skip lines office"):
+    for words in "move typo/ office reports office", "move lines office reports/ office":
         assert shop.change(words) != 0, words
+    done = shop.run("to", "posts", "skip", "lines", "office")
+    assert done.returncode != 0 and b"only a queue of files" in done.stdout + done.stderr
     assert shop.queues() == {"typo/": 2, "lines": 1}
     assert shop.change("move typo/ office reports/ office") == 0
     shop.post("c.pdf", b"c", *CONFIRM)

@@ -14,11 +14,11 @@ def lone_office(net):
     return ReportHost(net, "office", shims=True).up()
 
 
-def trace_syncs(host):
+def trace_syncs(host, start=None):
     """Restarts the daemon. Returns a function that gives each (folder, entry) synced since."""
     trace = host.directory / "synced"
     host.env = {**preloaded("sync_shim", host.directory), "SYNC_TRACE": str(trace)}
-    host.restart()
+    (start or host.restart)()
     return lambda: {(path, name) for path, *names in
                     (line.split("\t") for line in trace.read_text().splitlines()) for name in names}
 
@@ -42,6 +42,36 @@ def test_a_move_syncs_the_new_names_of_the_copies(net):
     synced = trace_syncs(shop)
     assert shop.change("move typo/ office other/ office") == 0
     assert way_to_first_copy(shop, "other,office") <= synced()
+
+
+def test_a_missing_copy_does_not_hold_up_a_move(net):
+    shop, office = shop_and_office(net)
+    shop.post("a", b"x", to="typo")
+    os.unlink(*shop.copies())
+    shop.post("b", b"y", to="typo")
+    assert shop.change("move typo/ office reports/ office") == 0
+    shop.wait_status(posts_waiting=0)
+    assert (office.arrived(), office.losses()) == (hashes({"b": b"y"}), ["lacks shop/a"])
+
+
+def test_the_name_of_a_rescued_copy_is_synced(net):
+    shop, _ = shop_and_office(net)
+    shop.post("a", b"x", to="typo")
+    shop.down()
+    queue, = shop.state.glob("posts,*queue.db")
+    queue.write_bytes(b"?" * 4096)
+    synced = trace_syncs(shop, shop.up)
+    shop.process.wait_log("its content is in")
+    assert (f"{queue}.damaged-1.outbox", "1") in synced()
+
+
+def test_a_copy_that_has_lost_its_start_is_not_queued(net):
+    shop, _ = shop_and_office(net, shims=True)
+    with shop.fault("hold.write", OUTBOX, MB) as reached:
+        poster = shop.start_post("a", os.urandom(3 * MB), expect=69)
+        reached()
+        os.unlink(*shop.copies())
+    assert poster.wait(60) == 69 and shop.copies() == {}
 
 
 def test_a_copy_that_has_lost_its_end_is_not_queued(net):

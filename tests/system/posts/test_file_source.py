@@ -47,16 +47,17 @@ def test_what_is_not_one_regular_file_with_a_good_name_is_refused(net):
     assert (shop.queues(), shop.copies()) == ({}, {})
 
 
-@pytest.mark.parametrize("change", ["mtime", "longer", "shorter"])
-def test_a_source_that_changes_during_the_copy_is_not_queued(net, change):
+@pytest.mark.parametrize("size, later_ns", [(3, 10**9), (3, 1000), (4, 0), (2, 0)],
+                         ids=["mtime", "mtime within a second", "longer", "shorter"])
+def test_a_source_that_changes_during_the_copy_is_not_queued(net, size, later_ns):
     shop, office = shop_and_office(net, shims=True)
     source = shop.directory / "busy.db"
     with shop.fault("hold.write", OUTBOX, MB) as reached:
         poster = shop.start_post(source.name, bytes(3 * MB), expect=1)
         reached()
         before = source.stat().st_mtime_ns
-        os.truncate(source, {"mtime": 3, "longer": 4, "shorter": 2}[change] * MB)
-        os.utime(source, ns=(before, before + 10**9 * (change == "mtime")))
+        os.truncate(source, size * MB)
+        os.utime(source, ns=(before, before + later_ns))
     assert poster.wait() == 1 and "changed" in poster.err()
     shop.post("next", b"x", *CONFIRM)
     assert office.arrived() == hashes({"next": b"x"})
@@ -106,6 +107,8 @@ def test_a_file_that_still_waits_is_not_queued_again(net):
         lambda *wait: shop.run(*shop.command("a", b"1"), "--confirm", *wait),
         lambda done: done.returncode == 3).stderr.decode()
     assert shop.queues() == {"reports/": 3}
+    shop.post("b", b"1")  # only the newest post with that name counts
+    assert shop.queues() == {"reports/": 4}
     office.up()
     shop.post("a", b"1", *CONFIRM)
     assert "shop/a" in office.arrived()
