@@ -122,32 +122,58 @@ def test_a_failed_rename_spares_the_other_files(net):
     assert f"fetched {blocked.ref}" not in host.process.synced_log()
 
 
-def test_the_sync_of_the_folder_skips_a_file_whose_own_sync_has_failed(net):
+def with_stalled_sync(net, file):
+    """Returns a daemon, and the path whose removal lets the sync of this file go on."""
     net.start_seeds(1)
-    host, (bad, *others) = ValueHost(net, faulty_disk=True), small_files(8)
-    host.env["DISK_SHIM_FILE"] = bad.id
-    with host.up().disk("sync"):
-        sync_together(host, [bad, *others])
-        host.process.wait_log(f"cannot store .*{bad.id}")
+    host = ValueHost(net, faulty_disk=True)
+    host.env["DISK_SHIM_FILE"] = file.id
+    File().put(host.up())  # creates the folder
+    stall = file.path(host, ".part.stall")
+    stall.touch()
+    return host, stall
+
+
+def damage(host, file):
+    """Spoils a finished partial file, and lets the daemon notice that."""
+    overwrite(file.path(host, ".part"), 0, bytes(16))
+    with client.Conn(host.listen) as conn, pytest.raises(client.Ended):
+        ask(conn, "Get File", file=file.ref)
+        ask(conn, "Get Part", offset=0, length=16)
+    host.process.wait_log("is damaged")
+
+
+def test_the_sync_of_the_folder_skips_a_file_whose_own_sync_is_running(net):
+    files = *others, slow = small_files(8)
+    host, stall = with_stalled_sync(net, slow)
+    sync_together(host, files)
+    wait_until(lambda: {file.state(host) for file in others} == {"whole"})
+    assert renamed(host, files) == others
+    stall.unlink()
+    all_arrive(files, host)
+
+
+@pytest.mark.parametrize("fault", ["damage", "failed sync"])
+def test_the_sync_of_the_folder_skips_a_faulty_file(net, fault):
+    files = *others, bad = small_files(8)
+    host, stall = with_stalled_sync(net, bad)
+    with contextlib.ExitStack() as content, contextlib.ExitStack() as disk:
+        content.enter_context(host.held(CONTENT_SYNC))
+        source = offer(host, *files)
+        await_bytes(host, files)
+        source.files = {}
+        if fault == "damage":
+            damage(host, bad)
+        else:
+            disk.enter_context(host.disk("sync", 1))
+        with host.held(NAME_SYNC) as reached:
+            content.close()
+            reached()
+            holds(host.process.running, 0.5)  # the others queue up for the next sync
+            stall.unlink()
+            holds(host.process.running, 0.5)  # and the faulty file behind them
         wait_until(lambda: {file.state(host) for file in others} == {"whole"})
-        assert f"fetched {bad.ref}" not in host.process.synced_log()
-
-
-def test_a_file_found_damaged_during_its_sync_does_not_get_its_name(net):
-    host, damaged, other = single(net), File(9000), File(9001)
-    with before_its_sync(host, damaged) as source, client.Conn(host.listen) as conn:
-        source.files = {other.ref: other}
-        source.announce(other)
-        await_bytes(host, [damaged, other])
-        overwrite(damaged.path(host, ".part"), 0, bytes(16))
-        ask(conn, "Get File", file=damaged.ref)
-        with pytest.raises(client.Ended):
-            ask(conn, "Get Part", offset=0, length=16)
-        host.process.wait_log("is damaged")
-    other.arrives(host)
-    holds(lambda: not damaged.path(host).exists(), 1)
-    BatchSource(net, host, damaged)
-    all_arrive([damaged], host)
+        holds(lambda: renamed(host, files) == others, 0.5)
+    assert f"fetched {bad.ref}" not in host.process.synced_log()
 
 
 def test_a_file_uploaded_during_its_sync_stays(net):
