@@ -3,10 +3,12 @@ for a full journal works."""
 
 import errno
 import itertools
+import json
 import re
 
 import pytest
 from file_fleet import put
+from http_helpers import get
 from machine_helpers import gather, machine
 from net import wait_until
 from value_host import ValueHost
@@ -18,7 +20,7 @@ MIB = 1 << 20
 def office_and_shop(net):
     """Returns both machines, and the shop's disk of 40 MiB."""
     net.start_seeds(1)
-    office, = gather(net, machine(net, "office", ValueHost))
+    office, = gather(net, machine(net, "office", ValueHost, http__page="look"))
     shop = machine(net, "shop", ValueHost, hooks__value="true", hooks__value_keys="file~list")
     disk = shop.up_on_tmpfs(40, inodes=100)
     shop.wait_status(machines=2, values_complete=1)
@@ -36,6 +38,11 @@ def texts(host, subject):
 
 def about_disk(host):
     return "".join(line for line in texts(host, "state").splitlines() if "the disk of" in line)
+
+
+def full_on_map(host):
+    peers = json.loads(get(host.process, "/map?problems=1")[2]).get("peers", [])
+    return [peer["name"] for peer in peers if peer.get("full_disk")]
 
 
 def test_a_disk_that_another_program_has_filled_is_not_blamed_on_files_or_the_hook(net):
@@ -65,13 +72,14 @@ def test_files_are_named_if_they_have_filled_the_disk(net):
 
 
 def test_a_lack_of_inodes_is_called_that(net):
-    _, shop, disk = office_and_shop(net)
+    office, shop, disk = office_and_shop(net)
     assert about_disk(shop) == ""
     with pytest.raises(OSError) as full:
         for i in itertools.count():
             (disk / f"session-{i}").touch()
     assert full.value.errno == errno.ENOSPC
     assert re.search(r"has run out of inodes, with 3\d\.\d of 40 MiB free", about_disk(shop))
+    wait_until(lambda: "shop" in full_on_map(office), 30)
 
 
 def test_a_journal_that_has_filled_the_disk_shrinks_with_a_lower_limit_and_some_room(net):
