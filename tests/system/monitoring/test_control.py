@@ -121,6 +121,8 @@ def test_a_running_daemon_is_not_called_stopped_if_it_is_selected_in_the_wrong_w
         f"no such socket; --to takes a daemon's port; these are running: {port_of(peer)}\n")
     assert ask(net, SEED, port_of(seed), "status", status=7).endswith(
         "no such socket; --to takes an entry of [seeds]; these are running: node1\n")
+    net.config.write_text(net.config.read_text().replace("[seeds]\n", "[seeds]\n2 = 127.0.0.1:9\n"))
+    assert ask(net, SEED, "2", "status", status=7).endswith("it is not running\n")
 
 
 def test_without_a_port_the_only_one_is_meant(net, seed):
