@@ -37,6 +37,8 @@ def test_stuck_posts_and_a_full_disk_are_seen_with_and_without_a_click(page, moc
         assert said in page.text("#sentence")
     kiosk.update(stuck_posts=False)
     page.wait(count(".peer.failing", 1))
+    shop.update(up=False)
+    page.wait(count(".peer.failing", 0))
 
 
 def test_an_untouched_page_accepts_an_old_picture_only_with_relayed_machines(page, mock):

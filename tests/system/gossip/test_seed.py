@@ -192,6 +192,13 @@ def test_three_seeds_without_a_name_take_the_three_entries(net):
     assert all(seed.running() for seed in seeds)
 
 
+def test_a_seed_that_cannot_have_its_address_does_not_suspect_running_seeds(net, names):
+    net.config.write_text(f"[seeds]\nnode1 = [::1]:{free_port(net.host)}\n")
+    seed = raw_seed(net, env={**names, "NO_IPV6": "1"}, expect=1)
+    assert seed.wait() == 1
+    assert "cannot start on" in seed.err() and "still be running" not in seed.err()
+
+
 def test_a_host_with_two_addresses_has_one_seed_of_an_entry(net, names):
     if not has_ipv6():
         pytest.skip("no IPv6 here")

@@ -92,6 +92,8 @@ def test_forget_advises_a_key_rotation_if_no_remaining_machine_has_an_agent(net)
     alpha, old = gather(net, machine(net, "alpha", ValueHost), machine(net, "old", ValueHost))
     old.put({"seedpeer.deploy.agent.old": "1"})
     wait_until(lambda: alpha.run("get", "seedpeer.deploy.agent.old").returncode == 0)
+    alpha.put({"seedpeer.deploy.agent.alpha": "1"})
+    alpha.succeeds("delete", "seedpeer.deploy.agent.alpha")
     switch_off(net, old)
     done = wait_until(lambda: (d := alpha.run("forget", "old")).returncode == 0 and d, 20)
     assert b"still has the network key; see 'Key rotation' in the manual" in done.stderr

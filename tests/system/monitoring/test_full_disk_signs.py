@@ -63,6 +63,12 @@ def test_a_disk_that_another_program_has_filled_is_not_blamed_on_files_or_the_ho
     assert about_disk(shop) == ""
 
 
+def test_a_nearly_full_disk_is_noted_before_a_file_lacks_room(net):
+    _, shop, disk = office_and_shop(net)
+    (disk / "video").write_bytes(bytes(37 * MIB))
+    assert re.search(r"has 2\.\d of 40 MiB free", about_disk(shop))
+
+
 def test_files_are_named_if_they_have_filled_the_disk(net):
     office, shop, _ = office_and_shop(net)
     assert put(shop, "video", bytes(34 * MIB))[0] == 0
@@ -73,6 +79,7 @@ def test_files_are_named_if_they_have_filled_the_disk(net):
 
 def test_a_lack_of_inodes_is_called_that(net):
     office, shop, disk = office_and_shop(net)
+    assert put(shop, "report", bytes(MIB))[0] == 0
     assert about_disk(shop) == ""
     with pytest.raises(OSError) as full:
         for i in itertools.count():
@@ -80,6 +87,8 @@ def test_a_lack_of_inodes_is_called_that(net):
     assert full.value.errno == errno.ENOSPC
     assert re.search(r"has run out of inodes, with 3\d\.\d of 40 MiB free", about_disk(shop))
     wait_until(lambda: "shop" in full_on_map(office), 30)
+    offer_file_without_room(office, shop)
+    assert "space that files take" not in texts(shop, "files")
 
 
 def test_a_journal_that_has_filled_the_disk_shrinks_with_a_lower_limit_and_some_room(net):

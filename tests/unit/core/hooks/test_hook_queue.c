@@ -318,6 +318,19 @@ QUEUE_TEST(a_file_waits_for_its_current_content_and_delays_no_other_key)
 	run("file~a", RUN_SUCCEEDED);
 }
 
+QUEUE_TEST(a_file_without_room_does_not_excuse_a_hook_that_has_failed)
+{
+	strcpy(config.value_keys, "> file~>");
+	reload();
+	assert_false(hook_queue_lacks_only_content(updated()));
+	write_key("file~a", 1);
+	supply(1, false, "no room");
+	assert_true(hook_queue_lacks_only_content(updated()));
+	write_key("b", 1);
+	run("b", RUN_FAILED);
+	assert_false(hook_queue_lacks_only_content(updated()));
+}
+
 QUEUE_TEST(a_file_that_is_replaced_during_the_spread_is_spread_again)
 {
 	int64_t share_ms;

@@ -93,6 +93,7 @@ TEST(each_failed_seed_is_replaced_until_all_were_tried)
 	assert_int_equal(effect_one(f, EF_JOINED)->joined.answered, 0);
 	assert_int_equal(effect_one(f, EF_JOINED)->joined.asked, 5);
 	assert_int_equal(effect_one(f, EF_JOINED)->joined.majority, 3);
+	assert_int_equal(effect_one(f, EF_JOINED)->joined.dials, 0);
 	fixture_free(f);
 }
 
