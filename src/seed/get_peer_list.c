@@ -29,6 +29,7 @@ void fill_list_locked(struct exchange *x, const struct addr *asker,
 	struct msg_peer_list *list = &x->out.peer_list;
 	bool relays = x->in->type == MSG_REGISTER ? x->in->reg.relays
 						  : x->in->get_peer_list.relays;
+	const char *about = asker != NULL ? x->in->reg.about : NULL;
 	struct registry_entry e;
 
 	list->peers.v = x->sample;
@@ -48,8 +49,9 @@ void fill_list_locked(struct exchange *x, const struct addr *asker,
 		return;
 	if (want > 0 || !x->in->reg.has_lease) /* not a terse renewal (R6) */
 		fill_machines_locked(x);
-	list->unique = x->in->reg.about != NULL &&
-		       registry_is_unique(r, asker, x->in->reg.about);
+	list->unique =
+		about != NULL && registry_is_unique(r, asker, about) &&
+		!recovery_awaits_namesake(x->seed->recovery, asker, about);
 }
 
 void fill_list(struct exchange *x, size_t want)

@@ -133,7 +133,8 @@ static bool verify_candidate(struct task *t, struct waker *w)
 	struct member_record m = t->member;
 	struct seed *s = r->seed;
 	enum probe_outcome outcome = probe_peer(s, &m.id, w);
-	bool listed;
+	struct identity other;
+	bool listed, shared;
 
 	if (waker_stopped(w) || (outcome != PROBE_ALIVE &&
 				 outcome != PROBE_REFUSED && may_retry(r)))
@@ -141,10 +142,13 @@ static bool verify_candidate(struct task *t, struct waker *w)
 	mutex_lock(&s->mu);
 	listed = outcome == PROBE_ALIVE &&
 		 registry_recover(s->registry, &m, clock_ms());
+	shared = listed && registry_find_namesake(s->registry, &m.id, &other);
 	if (t->member.id.incarnation != 0)
 		registry_remove(r->candidates, &m.id);
 	uncount_pending_task(t);
 	mutex_unlock(&s->mu);
+	if (shared)
+		verify_tell_namesake(s, &other);
 	if (listed)
 		log_event(s->log, LOG_INFO, KIND_START, WAY_NONE, "recovered",
 			  &m.id.addr, "incarnation %" PRIu64 " %s",
@@ -292,6 +296,13 @@ bool recovery_is_incomplete(const struct recovery *r)
 	return r->missed ||
 	       (r->saved.file == NULL && !has_enough_seed_lists(r) &&
 		registry_recovered(r->seed->registry) > 0);
+}
+
+bool recovery_awaits_namesake(const struct recovery *r, const struct addr *a,
+			      const char *about)
+{
+	return r != NULL && r->pending > 0 &&
+	       !registry_is_unique(r->candidates, a, about);
 }
 
 /* A peer that is older than this seed and presents a lease shows that the

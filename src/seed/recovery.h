@@ -24,6 +24,10 @@ void recovery_recheck(struct recovery *r);
 /* Returns whether the seed's list may still lack live members. The caller holds
  * registry.mu. */
 bool recovery_is_incomplete(const struct recovery *r);
+/* Returns whether a candidate at another address than `a`, which may yet prove
+ * to be alive, has the name in `about`. The caller holds registry.mu. */
+bool recovery_awaits_namesake(const struct recovery *r, const struct addr *a,
+			      const char *about);
 /* Notes that an unlisted peer has registered, which may show that the recovery
  * has missed members. The caller holds registry.mu. */
 void recovery_note_join(struct recovery *r, const struct msg_register *reg);

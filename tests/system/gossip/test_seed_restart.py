@@ -80,6 +80,22 @@ def test_an_unverified_member_is_kept_in_the_file_and_makes_the_list_incomplete(
     assert net.listed(0) == {slow.address}
 
 
+def test_a_name_is_not_unique_while_the_seed_dials_a_saved_namesake(net):
+    def is_unique(fake, name):
+        return "unique" in fake.register(seed.address, about=name).fields
+    seed, = net.start_seeds(1, seed__state_dir="state", seed__verify_connect="300ms",
+                            seed__verify_retry="50ms", seed__verify_reply="1m")
+    copy, office, till = net.fake(), net.fake(), net.fake()
+    copy.register(seed.address, about="office role=copy")
+    copy.mute = True
+    assert seed.ends() == 0
+    seed = net.seed(0)
+    assert not is_unique(office, "office")
+    assert is_unique(till, "till") and incomplete(seed)
+    copy.stop()
+    wait_until(lambda: is_unique(office, "office"))
+
+
 def test_recovered_members_that_end_are_removed(net):
     net.set_up(2, seed__verify_retry="50ms", seed__period="2s", seed__lease_periods=1000)
     first = net.seed(0)
