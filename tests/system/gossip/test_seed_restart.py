@@ -1,5 +1,7 @@
 """A restarted seed recovers its list from its file and from the other seeds."""
 
+import signal
+
 import client
 import pytest
 from members import changes, command, follow, listed
@@ -94,6 +96,20 @@ def test_a_name_is_not_unique_while_the_seed_dials_a_saved_namesake(net):
     assert is_unique(till, "till") and incomplete(seed)
     copy.stop()
     wait_until(lambda: is_unique(office, "office"))
+
+
+def test_a_run_is_told_of_a_namesake_that_the_seed_recovers_later(net):
+    def is_told():
+        return any("namesake" in got.fields for link in office.links for got in link.frames)
+    net.set_up(2, seed__verify_retry="50ms")
+    other, office = net.seed(1), net.fake(incarnation=1)
+    wait_until(lambda: not incomplete(other))
+    net.fake().register(other.address, about="office role=copy")
+    other.send_signal(signal.SIGSTOP)
+    assert office.register(net.seed(0).address, about="office")["unique"]
+    assert not is_told()
+    other.send_signal(signal.SIGCONT)
+    wait_until(is_told)
 
 
 def test_recovered_members_that_end_are_removed(net):

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import client
 import pytest
 from machine_helpers import gather, machine, ping, switch_off
-from net import PEER, free_port, holds, wait_until, within
+from net import PEER, holds, wait_until, within
 from proxy import Proxy
 
 T = 60
@@ -444,22 +444,6 @@ def test_a_namesake_that_has_gone_is_forgotten_once_the_list_is_complete(net):
     net.seed(0)
     wait_until(lambda: office.listen in net.known())
     wait_until(lambda: claims_unique(office.listen))
-
-
-def test_the_seed_tells_the_office_of_a_namesake_that_it_has_recovered(net):
-    """The office registers before the seed has any list with the namesake."""
-    net.set_up(2, seed__period="10m", seed__verify_retry="50ms", seed__verify_reply="1m")
-    other = net.seed(1)
-    net.fake().register(other.address, about="office role=copy")
-    other.send_signal(signal.SIGSTOP)
-    net.seed(0)
-    office = machine(net, "office")
-    config = office.directory / "config.ini"
-    config.write_text(config.read_text().replace(net.seeds[1], f"{net.host}:{free_port(net.host)}"))
-    office.up()
-    wait_until(lambda: office.listen in net.listed(0) and claims_unique(office.listen))
-    other.send_signal(signal.SIGCONT)
-    wait_until(lambda: not claims_unique(office.listen))
 
 
 def test_an_office_that_is_short_of_descriptors_keeps_no_connection(net):

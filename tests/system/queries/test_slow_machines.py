@@ -1,5 +1,6 @@
 """One machine on a full line does not use up the time of the others (R31)."""
 
+import math
 import signal
 import socket
 import threading
@@ -16,22 +17,27 @@ SELL = {"peer__tags": "role=till", "queries__sell": "touch sold"}
 
 class FullLine(Proxy):
     """While it is full, the machine's answers after the handshake arrive byte by byte. That is
-    progress, so no timeout ends the wait for them."""
+    progress, so no timeout ends the wait for them. Only `handshakes` more are answered at all."""
 
     def __init__(self, host):
         self.clear = threading.Event()
         self.clear.set()
+        self.handshakes = math.inf
         super().__init__(host)
 
     def _pass(self, a, b, kept, forth):
         if forth:
             return super()._pass(a, b, kept, forth)
+        clear = self.clear  # A new event fills the line for later connections only.
         with a, b:
             try:
                 a.settimeout(None)
                 b.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                self.handshakes -= 1
+                if self.handshakes < 0:
+                    clear.wait()
                 b.sendall(a.recv(65536))
-                while data := a.recv(65536 if self.clear.wait(0.12) else 1):
+                while data := a.recv(65536 if clear.wait(0.12) else 1):
                     b.sendall(data)
             except OSError:
                 pass
@@ -84,6 +90,34 @@ def test_a_query_ends_at_its_wait(hosts, line, options, expected):
     server, _ = hosts
     line.clear.clear()
     wait_until(lambda: ask() == (1, expected), 20)
+
+
+@pytest.mark.parametrize("options, handshakes, result", [
+    (["--all"], 0, "shop unreachable"),
+    (["--machine", "shop"], 1, "shop expired")], ids=["none", "first-dial"])
+def test_a_query_is_expired_only_after_a_handshake(hosts, line, options, handshakes, result):
+    def ask():
+        line.handshakes = handshakes
+        with within(9):
+            return ping(server, *options, "--wait=2")[1]
+    server, _ = hosts
+    line.clear.clear()
+    wait_until(lambda: result in ask(), 20)
+
+
+def test_a_query_is_expired_once_the_machine_has_accepted_the_call_in_its_tunnel(net, line):
+    """The shop's tunnel stays fast, but the asker's handshake is too slow for it."""
+    net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
+    net.start_seeds(1)
+    server, = gather(net, machine(net, "server", overlay__dial_timeout="10m"))
+    shop = machine(net, "shop", peer__relay="yes")
+    line.target = net.seeds[0]
+    config = shop.directory / "config.ini"
+    config.write_text(config.read_text().replace(net.seeds[0], line.address))
+    shop.up()
+    wait_until(lambda: ping(server) == (0, ["server ok", "shop ok"]), 20)
+    line.clear = threading.Event()
+    wait_until(lambda: ping(server, "--wait=1") == (1, ["server ok", "shop expired"]), 20)
 
 
 @pytest.mark.parametrize("settings, expected", [

@@ -1,4 +1,5 @@
-/* How long the asker waits for the answer of a member on a full line (R31). */
+/* A call to a machine on a full line: whose answer counts, and how long the
+ * asker waits for it (R31). */
 #include "engine/query/call.h"
 
 #include "sockets.h"
@@ -42,4 +43,15 @@ TEST(a_distant_member_keeps_its_time_for_any_other_query)
 {
 	assert_compare(overtime_ms(false, 3000, 4000), >, TALK_FAR_MS);
 	assert_compare(overtime_ms(true, 1000, 4000), >, TALK_FAR_MS);
+}
+
+TEST(a_pipeline_does_not_stand_in_for_an_absent_machine)
+{
+	struct member_record m = { .state = MEMBER_ABSENT, .about = "shop" };
+	struct msg_view v = { .about = "shop", .no_daemon = true };
+
+	assert_false(call_accept_member(&m, &v));
+	v.no_daemon = false;
+	assert_true(call_accept_member(&m, &v));
+	assert_int_equal(m.state, MEMBER_LISTED);
 }
