@@ -6,13 +6,14 @@
 #define LIMIT_MS 50
 
 /* Dials `to` with a long timeout, and checks that the limit ends the dial and
- * leaves the waker usable. */
-static void expect_cut_short(const struct addr *to)
+ * leaves the waker usable. With `pass`, the dial begins with a handshake. */
+static void expect_cut_short(const struct addr *to,
+			     const struct member_key *pass)
 {
-	struct greeting plain = { .role = CHANNEL_TO_PEER };
+	struct greeting g = { .role = CHANNEL_TO_PEER, .pass = pass };
 	struct message reply;
 	struct waker w;
-	struct dialing d = { &plain, to, &w, PATIENCE_MS, .reply = &reply };
+	struct dialing d = { &g, to, &w, PATIENCE_MS, .reply = &reply };
 	struct talk t;
 
 	waker_init(&w);
@@ -30,16 +31,17 @@ TEST(the_limit_ends_a_connect)
 	struct full_listener full;
 
 	full_listener_open(&full);
-	expect_cut_short(&full.addr);
+	expect_cut_short(&full.addr, NULL);
 	full_listener_close(&full);
 }
 
-TEST(the_limit_ends_the_wait_for_the_first_reply)
+TEST(the_limit_ends_the_wait_for_the_handshake_and_the_first_reply)
 {
 	struct addr silent;
 	int listener = listen_local(ADDR_V4, &silent);
 
-	expect_cut_short(&silent);
+	expect_cut_short(&silent, &(struct member_key){ 0 });
+	expect_cut_short(&silent, NULL);
 	sock_close(listener);
 }
 
