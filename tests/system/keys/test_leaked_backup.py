@@ -52,8 +52,8 @@ def test_only_a_new_machine_key_shuts_out_a_backup(net):
     leaked = shop.public_key()
     keep = replace_machine_key(shop)
     site.wait_applied()
-    site.assert_refused("keep the new key only if you have reinstalled shop or replaced its key",
-                        "rekey", since=since)
+    site.assert_refused("reinstalled shop or have read that key in its machine-key.pub", "rekey",
+                        since=since)
     done = site.rekey(keep, since=since).expect("0 applied applied")
     assert f"--keep shop={leaked} (but not if you have replaced its key yourself)" in done.stderr
     assert not gets_network_key(site, backup)
