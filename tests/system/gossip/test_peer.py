@@ -100,8 +100,8 @@ def test_the_log_counts_the_seeds_that_were_asked_and_the_peers_that_are_dialed(
     seed = net.seed(0)
     for _ in range(6):
         net.fake().register(seed.address)
-    net.peer().wait_log(r"registered 1 of 3 seeds answered \(a majority is 2 of 3\), "
-                        r"4 peers to dial, of 6 known")
+    net.peer().wait_log(r"registered 1 of 3 seeds answered \(a majority is 2\), "
+                        r"4 peers to dial; seeds configured: 3, peers known: 6")
 
 
 def test_a_peer_waits_for_the_seeds_and_joins_when_they_appear(net):
