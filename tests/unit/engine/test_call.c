@@ -1,48 +1,56 @@
-/* A call to a machine on a full line: whose answer counts, and how long the
- * asker waits for it (R31). */
+/* The limits on the dials of a round, and who may answer them. */
 #include "engine/query/call.h"
 
-#include "sockets.h"
+#include "io/os/clock.h"
+#include "test.h"
 
-/* Returns how long after the deadline the wait for the answer would end. The
- * member has hung up, so no time passes. */
-static int64_t overtime_ms(bool for_program, int64_t left_ms, int64_t rtt_ms)
+#include <arpa/inet.h>
+#include <unistd.h>
+
+/* Dials a listening socket while that many turns are free. */
+static enum err dial(enum member_state state, unsigned turns,
+		     unsigned absent_turns, int64_t wait_ms)
 {
-	static const struct snapshot_options options;
-	struct query_connection k = { .offer.queries = true,
-				      .rtt_ms = rtt_ms,
-				      .heard_ms = clock_ms(),
-				      .usable = true };
-	const struct request q = { .name = "ping",
-				   .for_program = for_program,
-				   .deadline_ms = k.heard_ms + left_ms };
-	const struct caller c = { .request = &q, .options = &options };
-	struct member_result r = { 0 };
-	int64_t until_ms;
-	int fd[2];
+	struct request q = { .deadline_ms = clock_ms() + wait_ms };
+	struct caller c = { .request = &q, .dial_ms = wait_ms };
+	struct sockaddr_in name = { .sin_family = AF_INET,
+				    .sin_addr = { htonl(INADDR_LOOPBACK) } };
+	struct member_record m = { .state = state };
+	int fd = socket(AF_INET, SOCK_STREAM, 0), left;
+	socklen_t size = sizeof name;
+	struct talk t;
+	enum err e;
 
-	tcp_pair(ADDR_V4, fd);
-	talk_accept(&k.talk, NULL, fd[0], NULL, FRAME_BODY_MAX);
-	k.talk.far_ms = TALK_FAR_MS;
-	sock_shutdown(fd[1]);
-	call_query_on_connection(&c, &k, &r);
-	assert_int_equal(r.outcome, OUTCOME_DISCONNECTED);
-	until_ms = k.talk.timer.until_ms;
-	talk_close(&k.talk);
-	close_pair(fd);
-	result_free(&r);
-	return until_ms - q.deadline_ms;
+	assert_int_equal(bind(fd, (void *)&name, size), 0);
+	assert_int_equal(listen(fd, 1), 0);
+	assert_int_equal(getsockname(fd, (void *)&name, &size), 0);
+	assert_true(addr_parse("127.0.0.1:1", 11, &m.id.addr));
+	m.id.addr.port = ntohs(name.sin_port);
+	sem_init(&c.dials, 0, turns);
+	sem_init(&c.absent_dials, 0, absent_turns);
+	e = call_dial(&c, NULL, false, &m, &t);
+	if (e == ERR_OK)
+		talk_close(&t);
+	close(fd);
+	sem_getvalue(&c.dials, &left);
+	assert_int_equal(left, turns);
+	sem_getvalue(&c.absent_dials, &left);
+	assert_int_equal(left, absent_turns);
+	sem_destroy(&c.dials);
+	sem_destroy(&c.absent_dials);
+	return e;
 }
 
-TEST(a_command_waits_little_for_a_query_that_will_probably_expire)
+TEST(absent_machines_take_only_their_own_turns)
 {
-	assert_int_equal(overtime_ms(false, 1000, 4000), 1500);
+	assert_int_equal(dial(MEMBER_ABSENT, 0, 1, 10000), ERR_OK);
+	assert_int_equal(dial(MEMBER_ABSENT, 1, 0, 20), ERR_TIMEOUT);
 }
 
-TEST(a_distant_member_keeps_its_time_for_any_other_query)
+TEST(a_member_is_dialed_even_if_all_turns_stay_taken)
 {
-	assert_compare(overtime_ms(false, 3000, 4000), >, TALK_FAR_MS);
-	assert_compare(overtime_ms(true, 1000, 4000), >, TALK_FAR_MS);
+	assert_int_equal(dial(MEMBER_LISTED, 1, 0, 10000), ERR_OK);
+	assert_int_equal(dial(MEMBER_LISTED, 0, 0, 1000), ERR_OK);
 }
 
 TEST(a_pipeline_does_not_stand_in_for_an_absent_machine)
