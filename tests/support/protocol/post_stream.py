@@ -7,6 +7,7 @@ import select
 import socket
 import struct
 import threading
+import time
 
 import client
 
@@ -65,6 +66,7 @@ class FakeOffice(contextlib.ExitStack):
         super().__init__()
         self.address = address
         self.refuses = False
+        self.greeting_delay = 0  # the seconds from which a sender learns the round trip
         self.streams = queue.Queue()
         self.listener = self.enter_context(socket.create_server(client.split_address(address)))
         self.callback(self.listener.shutdown, socket.SHUT_RDWR)
@@ -82,6 +84,7 @@ class FakeOffice(contextlib.ExitStack):
         if self.refuses or not request.get("posts"):
             conn.close()
             return
+        time.sleep(self.greeting_delay)
         send(conn, {"type": "Liveliness Reply", "nonce": request["nonce"], "address": self.address,
                     "incarnation": 1, "neighbors": 0, "queries": True, "posts": True,
                     "unique": True, "about": "office"})

@@ -1,15 +1,22 @@
 /* A long line without its delay, for LD_PRELOAD: the kernel seems to have
- * measured a round trip of 20 ms on each TCP connection. */
+ * measured a round trip of 20 ms on each TCP connection, or of ROUND_TRIP_MS if
+ * that variable is set. Its shortest round trip stays, as on a full line. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define ROUND_TRIP_US 20000
+static unsigned round_trip_us(void)
+{
+	const char *ms = getenv("ROUND_TRIP_MS");
+
+	return 1000 * (ms != NULL ? (unsigned)strtoul(ms, NULL, 10) : 20);
+}
 
 int getsockopt(int fd, int level, int optname, void *optval, socklen_t *optlen)
 {
@@ -17,6 +24,6 @@ int getsockopt(int fd, int level, int optname, void *optval, socklen_t *optlen)
 		syscall(SYS_getsockopt, fd, level, optname, optval, optlen);
 
 	if (result == 0 && level == IPPROTO_TCP && optname == TCP_INFO)
-		((struct tcp_info *)optval)->tcpi_rtt = ROUND_TRIP_US;
+		((struct tcp_info *)optval)->tcpi_rtt = round_trip_us();
 	return (int)result;
 }

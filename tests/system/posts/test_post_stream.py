@@ -8,6 +8,7 @@ import signal
 import noise
 import pytest
 import relayed
+from fixtures import preloaded
 from journal_host import bulk
 from machine_helpers import as_input, gather, machine, switch_off
 from net import wait_until
@@ -138,6 +139,19 @@ def backlog(net):
     shop.process.log_path.unlink()
     with FakeOffice(office.listen) as fake:
         yield shop.up(), fake
+
+
+def test_a_backlog_on_a_full_line_sends_ahead_before_its_batches_are_full(net):
+    net.start_seeds(1)
+    shop, office = gather(net, machine(net, "shop"), machine(net, "office"))
+    switch_off(net, office)
+    post(shop, BACKLOG)
+    shop.down()
+    shop.env = {**preloaded("distance_shim", shop.directory), "ROUND_TRIP_MS": "150"}
+    with FakeOffice(office.listen) as fake:
+        fake.greeting_delay = 0.05
+        shop.up()
+        assert len(answer_until_ahead(fake.accept()).marks) < 64 * 1024 // len(BACKLOG[0])
 
 
 @pytest.mark.sanitize
