@@ -84,6 +84,27 @@ QUEUE_TEST(only_the_keys_whose_hook_has_not_started_are_retried)
 	assert_int_equal(wait_ms(), -1);
 }
 
+QUEUE_TEST(a_hook_that_cannot_start_is_retried_for_one_key_at_a_time)
+{
+	static const char *const keys[] = { "a", "b", "c" };
+
+	EACH_ROW (i, keys) {
+		write_key(keys[i], 1);
+		assert_string_equal(begin(), keys[i]);
+		fail_to_start();
+	}
+	now_ms += 1000;
+	EACH_ROW (i, keys) {
+		assert_string_equal(begin(), keys[i]);
+		fail_to_start();
+		assert_int_equal(wait_ms(), 2000 << i);
+		now_ms += 2000 << i;
+	}
+	EACH_ROW (i, keys)
+		run(keys[i], RUN_SUCCEEDED);
+	assert_int_equal(wait_ms(), -1);
+}
+
 QUEUE_TEST(a_hook_that_cannot_start_is_not_blamed_for_restarts_or_reloads)
 {
 	play("write 1, 5 times (begin, fail to start, restart)");
