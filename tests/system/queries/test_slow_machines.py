@@ -1,5 +1,6 @@
 """One machine on a full line does not use up the time of the others (R31)."""
 
+import contextlib
 import math
 import signal
 import socket
@@ -52,10 +53,14 @@ def line(net):
 
 
 @pytest.fixture
-def hosts(net, line):
-    """A server, and a shop that is dialed through the line."""
+def seed(net):
     net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
-    net.start_seeds(1)
+    return net.start_seeds(1)[0]
+
+
+@pytest.fixture
+def hosts(net, seed, line):
+    """A server, and a shop that is dialed through the line."""
     server, = gather(net, machine(net, "server", overlay__dial_timeout="10m", **SELL))
     shop = machine(net, "shop", peer__advertise=line.address, **SELL)
     line.target = shop.listen
@@ -147,6 +152,68 @@ def test_a_list_does_not_wait_longer_than_its_wait(net, hosts, line):
     line.clear.clear()
     with within(9):
         assert b"absent" in server.run("members", "--all", "--wait=1").stdout
+
+
+def run_while_briefly_full(line, host, *options):
+    """Returns a command's status and output. The line clears after short probes have ended."""
+    line.clear.clear()
+    command = Command(host, True, *options, "--all")
+    wait_until(passed(4))
+    line.clear.set()
+    return command.texts()[:2]
+
+
+def test_without_seeds_a_slow_probe_starts_no_second_census(seed, hosts, line):
+    """That census would wait for the shop until the dial timeout."""
+    def ask():
+        line.clear.clear()
+        asked = Command(server, True, "query", "ping", "--all", "--json", "--wait=10m")
+        wait_until(asked.rows, 20, "the server has answered")
+        line.clear.set()
+        return asked.end()
+    server, _ = hosts
+    server.wait_status(neighbors=1)
+    seed.kill()
+    wait_until(lambda: ask() == (0, ["server ok", "shop ok"]), 30)
+
+
+def test_without_seeds_a_list_waits_for_a_slow_machine(seed, hosts, line):
+    def is_live():
+        status, out = run_while_briefly_full(line, server, "members", "--wait=1")
+        return status == 0 and "shop" in out and "absent" not in out
+    server, _ = hosts
+    seed.kill()
+    wait_until(is_live, 20)
+
+
+@pytest.fixture
+def pipeline(net, hosts, line):
+    """Replaces the shop's daemon with a listed pipeline of its name, on the same line."""
+    _, shop = hosts
+    shop.down()
+    wait_until(lambda: line.address not in net.known(), 20)
+    with contextlib.closing(FullLine(net.host)) as port:
+        port.clear, port.target = line.clear, f"{net.host}:{free_port(net.host)}"
+        shop.pipeline("--receive", "--set", "control.clients=no", "-l", port.target,
+                      "--set", f"peer.advertise={port.address}")
+        wait_until(lambda: port.address in net.known(), 20)
+        yield
+
+
+def test_a_slow_pipeline_does_not_hide_that_its_machine_is_absent(hosts, line, pipeline):
+    server, _ = hosts
+    wait_until(lambda: "absent" in run_while_briefly_full(
+        line, server, "members", "--wait=1")[1], 20)
+
+
+def test_a_slow_pipeline_does_not_hide_an_unlisted_daemon(net, hosts, line, pipeline):
+    def ask():
+        return run_while_briefly_full(line, server, "query", "ping", "--wait=1m")[0]
+    server, shop = hosts
+    shop.set(peer__state_dir="")
+    remove_seed(net, shop)
+    shop.up()
+    wait_until(lambda: ask() == 0, 20)
 
 
 def test_a_round_that_is_held_up_finds_a_machine_that_returns(net, hosts, line):

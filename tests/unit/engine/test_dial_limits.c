@@ -121,6 +121,24 @@ TEST(a_probe_that_is_cut_short_is_no_verdict)
 	assert_true(request_seeks(&waiting, &absent));
 }
 
+TEST(a_probe_that_is_cut_short_does_not_blame_the_port)
+{
+	struct member_record m = { .state = MEMBER_LISTED, .about = "shop" };
+	const struct snapshot list = { .members = &m, .count = 1 };
+
+	assert_true(addr_parse("192.0.2.1:4000", 14, &m.id.addr));
+	for (int cut = 0; cut < 2; cut++) {
+		struct buf lines = { 0 }, notice = { 0 };
+
+		m.unverified = cut;
+		census_print(list, true, false, &lines, &notice);
+		assert_non_null(strstr(buf_said(&notice),
+				       cut ? "may be full" : "open its port"));
+		buf_free(&lines);
+		buf_free(&notice);
+	}
+}
+
 TEST(a_round_that_is_held_up_goes_on_asking_for_receipts)
 {
 	const struct request receipts = { .ranges = &message,
