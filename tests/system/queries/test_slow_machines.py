@@ -55,7 +55,7 @@ def line(net):
 @pytest.fixture
 def seed(net):
     net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
-    return net.start_seeds(1)[0]
+    return net.start_seeds(1, liveness__timeout="10m")[0]
 
 
 @pytest.fixture
@@ -195,7 +195,7 @@ def pipeline(net, hosts, line):
     with contextlib.closing(FullLine(net.host)) as port:
         port.clear, port.target = line.clear, f"{net.host}:{free_port(net.host)}"
         shop.pipeline("--receive", "--set", "control.clients=no", "-l", port.target,
-                      "--set", f"peer.advertise={port.address}")
+                      "--set", "peer.name=shop", "--set", f"peer.advertise={port.address}")
         wait_until(lambda: port.address in net.known(), 20)
         yield
 
