@@ -943,6 +943,13 @@ bool recovery_is_incomplete(const struct recovery *r)
 	return false;
 }
 
+bool recovery_awaits_namesake(const struct recovery *r, const struct addr *a,
+			      const char *about)
+{
+	(void)r, (void)a, (void)about;
+	return false;
+}
+
 void recovery_note_join(struct recovery *r, const struct msg_register *reg)
 {
 	(void)r;
