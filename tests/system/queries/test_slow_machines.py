@@ -8,7 +8,7 @@ import threading
 
 import pytest
 from machine_helpers import gather, machine, ping, switch_off
-from net import PEER, free_port, passed, wait_until, within
+from net import PEER, free_port, freeze, holds, passed, wait_until, within
 from proxy import Proxy
 from rollout_helpers import Command
 
@@ -164,17 +164,33 @@ def run_while_briefly_full(line, host, *options):
 
 
 def test_without_seeds_a_slow_probe_starts_no_second_census(seed, hosts, line):
-    """That census would wait for the shop until the dial timeout."""
+    """That census would wait for the shop until the dial timeout. A command that is paused
+    takes the seed for late and waits too, so it is repeated."""
     def ask():
         line.clear.clear()
         asked = Command(server, True, "query", "ping", "--all", "--json", "--wait=10m")
-        wait_until(asked.rows, 20, "the server has answered")
+        gives_up = passed(10)
+        wait_until(lambda: asked.rows() or gives_up(), 20)
+        early = len(asked.rows())
         line.clear.set()
-        return asked.end()
+        return early, asked.end()
     server, _ = hosts
     server.wait_status(neighbors=1)
     seed.kill()
-    wait_until(lambda: ask() == (0, ["server ok", "shop ok"]), 30)
+    wait_until(lambda: ask() == (1, (0, ["server ok", "shop ok"])), 40)
+
+
+def test_no_probe_is_cut_short_while_all_seeds_are_late(seed, hosts, line):
+    """The asker itself may be distant, and a round would then overrun --wait."""
+    server, _ = hosts
+    server.wait_status(neighbors=1)
+    freeze(seed.pid)
+    line.clear.clear()
+    asked = Command(server, True, "query", "ping", "--all", "--json", "--wait=10m")
+    holds(lambda: not asked.rows(), 5)
+    line.clear.set()
+    assert asked.end() == (0, ["server ok", "shop ok"])
+    seed.kill()
 
 
 def test_without_seeds_a_list_waits_for_a_slow_machine(seed, hosts, line):
