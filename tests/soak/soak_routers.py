@@ -21,6 +21,7 @@ from routers import all_answer, shops
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 ROUTERS, PER_ROUTER = int(os.environ.get("ROUTERS", "100")), 3
 IDLE_SECONDS = 60  # one renewal of each registration
+LEASE_SECONDS = 3 * IDLE_SECONDS  # how long a seed lists a dead machine that nobody reports
 SETTLING_MINUTES, STEADY_MINUTES = 7, 5
 
 
@@ -92,9 +93,14 @@ def measure(network, servers, tills, absent):
     ping = "query", "ping", "--all"
     scope = f"--expect={count}" if absent else "--all"  # --applied --all awaits absent machines
 
-    def recovery():
-        return seconds_until(lambda: results(alpha, *ping, "--wait=3") == answered, "all answer")
-    recovery()
+    def recovery(limit=120):
+        began = time.monotonic()
+        while (counts := results(alpha, *ping, "--wait=3")) != answered:
+            assert time.monotonic() - began < limit * SLOW, f"not all answer: {dict(counts)}"
+            time.sleep(0.5)
+        return time.monotonic() - began
+    # A machine that lost power with all its neighbors is `unreachable` until its lease ends.
+    recovery(LEASE_SECONDS + 60)
     for asker, place in (alpha, "server"), (tills[0], "shop"):
         yield f"query ping --all from a {place}, s", statistics.median(
             command_seconds(answered, asker, *ping) for _ in range(3)), 3 * SLOW
@@ -123,6 +129,7 @@ def measure(network, servers, tills, absent):
 
 @pytest.mark.parametrize("off", [0, ROUTERS // 3 * PER_ROUTER], ids=["all_on", "a_third_off"])
 def test_300_machines(net, figures, off):
+    signal.alarm(int(900 * SLOW))  # replaces the time limit of slow tests
     with shops(net, ROUTERS, PER_ROUTER, cloud=True) as (network, servers, tills):
         for till in tills:
             till.up()
