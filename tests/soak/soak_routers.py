@@ -100,7 +100,7 @@ def measure(network, servers, tills, absent):
             time.sleep(0.5)
         return time.monotonic() - began
     # A machine that lost power with all its neighbors is `unreachable` until its lease ends.
-    recovery(LEASE_SECONDS + 60)
+    recovery(LEASE_SECONDS + 60 if absent else 120)
     for asker, place in (alpha, "server"), (tills[0], "shop"):
         yield f"query ping --all from a {place}, s", statistics.median(
             command_seconds(answered, asker, *ping) for _ in range(3)), 3 * SLOW
