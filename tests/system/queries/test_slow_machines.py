@@ -97,6 +97,20 @@ def test_a_query_ends_at_its_wait(hosts, line, options, expected):
     wait_until(lambda: ask() == (1, expected), 20)
 
 
+@pytest.mark.parametrize("selection, expected", [
+    ({"all": True}, {"server": "ok", "shop": "unreachable"}),
+    ({"machine": "shop"}, {"shop": "unreachable"})], ids=["all", "machine"])
+def test_the_daemon_ends_a_programs_query(hosts, line, seedpeer, monkeypatch, selection, expected):
+    def ask():
+        with within(9), contextlib.suppress(TimeoutError):
+            return {m.name: m.result for m in peer.query("ping", timeout=2, **selection).members}
+    server, _ = hosts
+    monkeypatch.chdir(server.directory)
+    with seedpeer.Peer({"wait": 10, "receive": False}) as peer:
+        line.clear.clear()
+        wait_until(lambda: ask() == expected, 20)
+
+
 @pytest.mark.parametrize("options, handshakes, result", [
     (["--all"], 0, "shop unreachable"),
     (["--machine", "shop"], 1, "shop expired")], ids=["none", "first-dial"])
