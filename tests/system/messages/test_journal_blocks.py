@@ -129,6 +129,26 @@ def test_many_unreadable_rows_are_given_up_if_they_were_never_synced(net, file, 
 
 
 @pytest.mark.slow
+def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(net):
+    """The file has the checkpoint's new pages, but still its old header and tables."""
+    host = single(net, faulty_disk=True)
+    synced = queue_each(host, 2)
+    host.down()
+    old_pages = host.journal.read_bytes()
+    host.up()
+    for line in bulk(120, 20000, "unsynced"):
+        host.send([line])
+    host.down()
+    assert host.journal.stat().st_size > len(old_pages)
+    overwrite(host.journal, 0, old_pages)
+    with host.disk("tail-blocks", 25000):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+    assert host.texts() == synced[:1]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["blocks", "wal"])
 def test_many_synced_rows_outlast_a_long_read_error(net, file):
     host = single(net, faulty_disk=True, store__sync="always")
