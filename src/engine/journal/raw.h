@@ -36,6 +36,9 @@ struct raw_scan {
 	/* How many of the failed reads were of data after the last intact
 	 * commit. */
 	size_t failed_tail;
+	/* Whether the current row is such data. If `take` then adds to
+	 * failed_reads, raw_scan adds as much to failed_tail. */
+	bool in_tail;
 };
 
 /* Passes every row that can be found to s->take, and skips damaged or

@@ -1,6 +1,9 @@
 """Large batches go to the block file: they survive, damage is reported, and space is bounded."""
 
+import contextlib
 import os
+import shutil
+import sqlite3
 import time
 
 import pytest
@@ -8,7 +11,7 @@ from api_host import ApiHost
 from journal_host import bulk, cut_off, overwrite, single
 from net import wait_until
 
-MIB = 1 << 20
+MIB, PAGE = 1 << 20, 4096
 
 
 def queue_each(host, count):
@@ -128,24 +131,49 @@ def test_many_unreadable_rows_are_given_up_if_they_were_never_synced(net, file, 
     assert host.texts()[:2] == synced
 
 
+def first_page_of(table, journal, scratch):
+    """Returns its offset. SQLite opens only a copy, because it would change the files."""
+    with contextlib.closing(sqlite3.connect(shutil.copy(journal, scratch))) as db:
+        (number,), = db.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", [table])
+    return (number - 1) * PAGE
+
+
 @pytest.mark.slow
-def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(net):
-    """The file has the checkpoint's new pages, but still its old header and tables."""
+@pytest.mark.parametrize("old", ["all", "all but the sync mark", "header"])
+def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(net, tmp_path, old):
+    """The file has the checkpoint's added pages, but these pages were not overwritten."""
     host = single(net, faulty_disk=True)
     synced = queue_each(host, 2)
     host.down()
     old_pages = host.journal.read_bytes()
+    mark = first_page_of("blocks", host.journal, tmp_path / "copy.db")
     host.up()
-    for line in bulk(120, 20000, "unsynced"):
+    for line in bulk(200, 20000, "unsynced"):
         host.send([line])
     host.down()
-    assert host.journal.stat().st_size > len(old_pages)
-    overwrite(host.journal, 0, old_pages)
+    new_pages = host.journal.read_bytes()
+    assert len(new_pages) > len(old_pages)
+    overwrite(host.journal, 0, old_pages[:PAGE] if old == "header" else old_pages)
+    if old == "all but the sync mark":
+        overwrite(host.journal, mark, new_pages[mark:mark + PAGE])
     with host.disk("tail-blocks", 25000):
         host.up().wait_status(journal_up=0)
         wait_until(host.set_aside, 60, "the file is replaced")
     host.wait_status(journal="ok")
     assert host.texts() == synced[:1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("readable, seconds", [(37, 8), (0, 35)])
+def test_a_damaged_file_outlasts_a_short_read_error_and_a_long_outage(net, readable, seconds):
+    host = single(net, faulty_disk=True)
+    lines = queue_each(host, 40)
+    host.down()
+    overwrite(host.journal, 0, b"damaged")
+    with host.disk("tail-blocks", readable * 5 * PAGE):
+        host.up().wait_status(journal_up=0)
+        time.sleep(seconds)  # read errors count as damage after 30 s
+    host.expect(lines)
 
 
 @pytest.mark.slow
