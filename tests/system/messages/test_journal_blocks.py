@@ -177,6 +177,29 @@ def test_a_damaged_file_outlasts_a_short_read_error_and_a_long_outage(net, reada
 
 
 @pytest.mark.slow
+def test_unreadable_pages_that_only_a_failed_checkpoints_header_counts_are_given_up(net):
+    """The checkpoint could overwrite the old pages, but not add new ones."""
+    host = single(net, faulty_disk=True)
+    synced = bulk(3, 3500)
+    for line in synced:
+        host.send([line])
+    host.restart()
+    host.process.kill()
+    wal = host.journal.with_name("messages.db-wal")
+    frames, file_end = wal.read_bytes(), host.journal.stat().st_size
+    host.up()
+    for line in bulk(40, 3500, "unsynced"):
+        host.send([line])
+    host.down()
+    wal.write_bytes(frames + bytes(MIB))
+    with host.disk("tail-wal", len(frames)), host.disk("tail", file_end):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+    assert host.texts() == synced
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["blocks", "wal"])
 def test_many_synced_rows_outlast_a_long_read_error(net, file):
     host = single(net, faulty_disk=True, store__sync="always")
