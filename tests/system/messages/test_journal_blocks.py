@@ -212,6 +212,38 @@ def test_many_synced_rows_outlast_a_long_read_error(net, file):
     assert host.set_aside() == []
 
 
+@pytest.mark.slow
+def test_synced_pages_behind_a_readable_header_outlast_a_long_read_error(net):
+    host = single(net, faulty_disk=True)
+    file_end = host.journal.stat().st_size
+    lines = bulk(60, 2000)
+    for line in lines:
+        host.send([line])
+    host.restart()
+    host.process.kill()  # leaves an intact commit in the WAL
+    with host.disk("tail", file_end + 10 * 4096):
+        host.up().wait_status(journal_up=0)
+        time.sleep(35)  # a salvage is tried after 30 s
+    host.expect(lines)
+    assert host.set_aside() == []
+
+
+@pytest.mark.slow
+def test_readable_blocks_show_that_the_disk_is_not_down(net):
+    host = single(net, faulty_disk=True)
+    kept = queue_each(host, 60)
+    host.down()
+    end = host.blocks.stat().st_size
+    host.up()
+    for line in bulk(16, 20000, "lost"):
+        host.send([line])
+    host.down()
+    with host.disk("tail-blocks", end):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.expect(kept)
+
+
 def test_blocks_are_reused_and_the_newest_messages_stay(net):
     host = single(net, gossip__store_bytes="4M", log__data="no")
     lines = bulk(400)
