@@ -160,6 +160,17 @@ def test_an_unlisted_machine_is_asked_beside_the_members(net, hosts, line, setti
     assert (shop.directory / "sold").exists() == (not settings)
 
 
+def test_an_unlisted_machine_that_has_begun_to_answer_is_not_absent(net, hosts, line):
+    def is_only_expired():
+        done = server.run("query", "ping", "--all", "--wait=3")
+        said = done.stdout + done.stderr
+        return b"expired" in said and b"absent" not in said
+    server, shop = hosts
+    restart_unlisted(net, line, shop)
+    line.clear.clear()
+    wait_until(is_only_expired, 20)
+
+
 def test_a_list_does_not_wait_longer_than_its_wait(net, hosts, line):
     server, shop = hosts
     restart_unlisted(net, line, shop)
