@@ -200,6 +200,20 @@ def test_unreadable_pages_that_only_a_failed_checkpoints_header_counts_are_given
 
 
 @pytest.mark.slow
+def test_a_wal_with_only_its_header_and_last_commits_is_given_up(net):
+    host = single(net, faulty_disk=True, store__sync="1h")
+    host.process.kill()
+    host.up()  # checkpoints now, and so not among the following lines
+    for line in bulk(100, 2000, "unsynced"):
+        host.send([line])
+    host.process.kill()
+    with host.disk("hole", os.path.getsize(f"{host.journal}-wal") - 30000):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["blocks", "wal"])
 def test_many_synced_rows_outlast_a_long_read_error(net, file):
     host = single(net, faulty_disk=True, store__sync="always")
