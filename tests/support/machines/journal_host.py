@@ -29,6 +29,13 @@ def bulk(count, size=60000, prefix="bulk"):
     return [text.ljust(size, ".") for text in numbered(prefix, count)]
 
 
+def queue_each(host, count):
+    lines = bulk(count, 20000)
+    for line in lines:
+        host.send([line])
+    return lines
+
+
 def overwrite(path, offset, data=bytes(4096)):
     with open(path, "r+b") as file:
         file.seek(offset)

@@ -1,0 +1,164 @@
+"""Lasting read errors: the journal gives up bad sectors and unsynced data, but waits for a disk
+that is down."""
+
+import contextlib
+import os
+import shutil
+import sqlite3
+import time
+
+import pytest
+from journal_host import bulk, cut_off, overwrite, queue_each, single
+from net import wait_until
+
+pytestmark = pytest.mark.slow
+MIB, PAGE = 1 << 20, 4096
+
+
+def test_a_block_that_stays_unreadable_costs_only_its_batch(net):
+    host, _ = cut_off(net, faulty_disk=True)
+    lines = queue_each(host, 3)
+    host.down()
+    with host.disk("block", 25000):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.expect([lines[0], lines[2]])
+
+
+@pytest.mark.parametrize("file, size", [("blocks", 20000), ("wal", 2000)])
+def test_many_unreadable_rows_are_given_up_if_they_were_never_synced(net, file, size):
+    host = single(net, faulty_disk=True)
+    synced = queue_each(host, 2)
+    host.restart(store__sync="1h")
+    end = os.path.getsize(f"{host.journal}-{file}")
+    for line in bulk(60, size, "unsynced"):
+        host.send([line])
+    host.process.kill()
+    file_end = host.journal.stat().st_size
+    if file == "wal":
+        os.truncate(host.journal, file_end + 4 * MIB)  # as a failed checkpoint leaves it
+    with host.disk(f"tail-{file}", end), host.disk("tail", file_end):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+    assert host.texts()[:2] == synced
+
+
+def first_page_of(table, journal, scratch):
+    """Returns its offset. SQLite opens only a copy, because it would change the files."""
+    with contextlib.closing(sqlite3.connect(shutil.copy(journal, scratch))) as db:
+        (number,), = db.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", [table])
+    return (number - 1) * PAGE
+
+
+@pytest.mark.parametrize("old", ["all", "all but the sync mark", "header"])
+def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(net, tmp_path, old):
+    """The file has the checkpoint's added pages, but these pages were not overwritten."""
+    host = single(net, faulty_disk=True)
+    synced = queue_each(host, 2)
+    host.down()
+    old_pages = host.journal.read_bytes()
+    mark = first_page_of("blocks", host.journal, tmp_path / "copy.db")
+    host.up()
+    for line in bulk(200, 20000, "unsynced"):
+        host.send([line])
+    host.down()
+    new_pages = host.journal.read_bytes()
+    assert len(new_pages) > len(old_pages)
+    overwrite(host.journal, 0, old_pages[:PAGE] if old == "header" else old_pages)
+    if old == "all but the sync mark":
+        overwrite(host.journal, mark, new_pages[mark:mark + PAGE])
+    with host.disk("tail-blocks", 25000):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+    assert host.texts() == synced[:1]
+
+
+@pytest.mark.parametrize("readable, seconds", [(37, 8), (0, 35)])
+def test_a_damaged_file_outlasts_a_short_read_error_and_a_long_outage(net, readable, seconds):
+    host = single(net, faulty_disk=True)
+    lines = queue_each(host, 40)
+    host.down()
+    overwrite(host.journal, 0, b"damaged")
+    with host.disk("tail-blocks", readable * 5 * PAGE):
+        host.up().wait_status(journal_up=0)
+        time.sleep(seconds)  # read errors count as damage after 30 s
+    host.expect(lines)
+
+
+def test_unreadable_pages_that_only_a_failed_checkpoints_header_counts_are_given_up(net):
+    """The checkpoint could overwrite the old pages, but not add new ones."""
+    host = single(net, faulty_disk=True)
+    synced = bulk(3, 3500)
+    for line in synced:
+        host.send([line])
+    host.restart()
+    host.process.kill()
+    wal = host.journal.with_name("messages.db-wal")
+    frames, file_end = wal.read_bytes(), host.journal.stat().st_size
+    host.up()
+    for line in bulk(40, 3500, "unsynced"):
+        host.send([line])
+    host.down()
+    wal.write_bytes(frames + bytes(MIB))
+    with host.disk("tail-wal", len(frames)), host.disk("tail", file_end):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+    assert host.texts() == synced
+
+
+def test_a_wal_with_only_its_header_and_last_commits_is_given_up(net):
+    host = single(net, faulty_disk=True, store__sync="1h")
+    host.process.kill()
+    host.up()  # checkpoints now, and so not among the following lines
+    for line in bulk(100, 2000, "unsynced"):
+        host.send([line])
+    host.process.kill()
+    with host.disk("hole", os.path.getsize(f"{host.journal}-wal") - 30000):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+
+
+@pytest.mark.parametrize("file", ["blocks", "wal"])
+def test_many_synced_rows_outlast_a_long_read_error(net, file):
+    host = single(net, faulty_disk=True, store__sync="always")
+    lines = queue_each(host, 40)
+    host.process.kill() if file == "wal" else host.down()
+    with host.disk(f"tail-{file}"):
+        host.up().wait_status(journal_up=0)
+        time.sleep(35)  # a salvage is tried after 30 s
+    host.expect(lines)
+    assert host.set_aside() == []
+
+
+def test_synced_pages_behind_a_readable_header_outlast_a_long_read_error(net):
+    host = single(net, faulty_disk=True)
+    file_end = host.journal.stat().st_size
+    lines = bulk(60, 2000)
+    for line in lines:
+        host.send([line])
+    host.restart()
+    host.process.kill()  # leaves an intact commit in the WAL
+    with host.disk("tail", file_end + 10 * 4096):
+        host.up().wait_status(journal_up=0)
+        time.sleep(35)  # a salvage is tried after 30 s
+    host.expect(lines)
+    assert host.set_aside() == []
+
+
+def test_readable_blocks_show_that_the_disk_is_not_down(net):
+    host = single(net, faulty_disk=True)
+    kept = queue_each(host, 60)
+    host.down()
+    end = host.blocks.stat().st_size
+    host.up()
+    for line in bulk(16, 20000, "lost"):
+        host.send([line])
+    host.down()
+    with host.disk("tail-blocks", end):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.expect(kept)
