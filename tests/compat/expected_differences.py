@@ -352,11 +352,11 @@ for version in "0.13.0", "0.14.0", "0.15.0":
     EXPECTED[version][
         "test_command_line.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example"
     ] = "it looks for the new option `post --file` in the old manual"
-for differences in EXPECTED.values():
+for minor in range(2, 15):
     for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
                  "test_who_only_publishes_asks_for_no_history"):
         for host in "v4", "v6":
-            differences[f"test_protocol_document.py::{test}[{host}]"] = (
+            EXPECTED[f"0.{minor}.0"][f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
@@ -403,8 +403,12 @@ def name_of(test):
     return os.path.basename(path) + separator + rest
 
 
+def version_of(config):
+    return tuple(map(int, config.getoption("release").split(".")))
+
+
 def not_run(config):
-    version = tuple(map(int, config.getoption("release").split(".")))
+    version = version_of(config)
     return ((NOT_RUN if version < (0, 8, 0) else {})
             | (NOT_RUN_BEFORE_0_9 if version < (0, 9, 0) else {}))
 
@@ -441,9 +445,10 @@ def wait_for_the_log(request, monkeypatch):
 
 @pytest.fixture(autouse=True)
 def kill_once_stored(request, monkeypatch):
-    """Makes one test kill its daemon once the content is stored. By itself it does so when all
-    bytes are copied, which is too early on a slow disk."""
-    if request.node.name != "test_content_of_a_killed_put_stays_until_its_key_is_deleted":
+    """Makes one test kill its daemon once the content is stored. Before 0.15.0, it does so when
+    all bytes are copied, which is too early on a slow disk."""
+    if (request.node.name != "test_content_of_a_killed_put_stays_until_its_key_is_deleted"
+            or version_of(request.config) >= (0, 15, 0)):
         return
     host = request.getfixturevalue("attached")[0]
 
@@ -451,6 +456,15 @@ def kill_once_stored(request, monkeypatch):
         peer.put_file("file~a", file,
                       progress=lambda *_: request.module.stored(host, "?" * 64) and crash())
     monkeypatch.setattr(request.module, "put_with", put_with)
+
+
+@pytest.fixture(autouse=True)
+def ignore_the_advice_of_forget(request, monkeypatch):
+    """The manual of 0.15.0 shows `forget` advising `exclude`, which cannot work without agents.
+    The advice is now a key rotation. The rest of the page is still compared."""
+    if (request.config.getoption("release") == "0.15.0"
+            and request.node.name == "test_the_examples_of_maintenance_work_and_erase_a_message"):
+        monkeypatch.setitem(request.module.OTHER_OUTPUT, "docs/maintenance.md", ("forget gamma",))
 
 
 @pytest.fixture(autouse=True)
