@@ -46,7 +46,6 @@ struct mirror {
 	/* Until this time, read errors are retried instead of being treated as
 	 * damage. */
 	int64_t retry_reads_until_ms;
-	bool salvage_failed_to_read; /* in the latest attempt */
 };
 
 /* Opens and loads the file. Fails only with ERR_VERSION, for a file of a later

@@ -10,7 +10,6 @@
  *   disk.block      the same for the block file
  *   disk.tail, disk.tail-blocks, disk.tail-wal
  *                   reads of that file fail from that offset on
- *   disk.hole       reads of the WAL fail from its second block to that offset
  *   disk.slow       each sync first waits as many milliseconds as its size
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.trigger    becomes disk.slow when the text TRIGGER is written
@@ -207,24 +206,12 @@ static bool is_bad_tail(const char *path, off64_t end)
 	return end > bad.st_size;
 }
 
-static bool is_bad_hole(const char *path, size_t n, off64_t offset)
-{
-	struct stat bad;
-
-	if (strcmp(after_name(path), "-wal" SUFFIX) != 0 ||
-	    stat("disk.hole", &bad) != 0)
-		return false;
-	errno = EIO;
-	return offset + (off64_t)n > 4096 && offset < bad.st_size;
-}
-
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
 {
 	char path[PATH_MAX];
 
 	if (undo_path(fd, path) && !is_sender_log(path) &&
 	    (call_fails("disk.read") || is_bad_sector(path, nbytes, offset) ||
-	     is_bad_hole(path, nbytes, offset) ||
 	     is_bad_tail(path, offset + (off64_t)nbytes)))
 		return -1;
 	return read_at(fd, buf, nbytes, offset);

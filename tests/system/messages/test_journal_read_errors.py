@@ -51,7 +51,7 @@ def first_page_of(table, journal, scratch):
     return (number - 1) * PAGE
 
 
-@pytest.mark.parametrize("old", ["all", "all but the sync mark", "header"])
+@pytest.mark.parametrize("old", ["all", "all but the sync mark"])
 def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(net, tmp_path, old):
     """The file has the checkpoint's added pages, but these pages were not overwritten."""
     host = single(net, faulty_disk=True)
@@ -65,7 +65,7 @@ def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(ne
     host.down()
     new_pages = host.journal.read_bytes()
     assert len(new_pages) > len(old_pages)
-    overwrite(host.journal, 0, old_pages[:PAGE] if old == "header" else old_pages)
+    overwrite(host.journal, 0, old_pages)
     if old == "all but the sync mark":
         overwrite(host.journal, mark, new_pages[mark:mark + PAGE])
     with host.disk("tail-blocks", 25000):
@@ -75,15 +75,15 @@ def test_unreadable_blocks_of_rows_that_a_failed_checkpoint_left_are_given_up(ne
     assert host.texts() == synced[:1]
 
 
-@pytest.mark.parametrize("readable, seconds", [(37, 8), (0, 35)])
-def test_a_damaged_file_outlasts_a_short_read_error_and_a_long_outage(net, readable, seconds):
+def test_a_damaged_file_outlasts_a_long_read_error(net):
+    """Without its header, the file does not say which rows were synced."""
     host = single(net, faulty_disk=True)
     lines = queue_each(host, 40)
     host.down()
-    overwrite(host.journal, 0, b"damaged")
-    with host.disk("tail-blocks", readable * 5 * PAGE):
+    overwrite(host.journal, 0, bytes(512))
+    with host.disk("tail-blocks"):
         host.up().wait_status(journal_up=0)
-        time.sleep(seconds)  # read errors count as damage after 30 s
+        time.sleep(35)  # an intact file would be salvaged after 30 s
     host.expect(lines)
 
 
@@ -107,19 +107,6 @@ def test_unreadable_pages_that_only_a_failed_checkpoints_header_counts_are_given
         wait_until(host.set_aside, 60, "the file is replaced")
     host.wait_status(journal="ok")
     assert host.texts() == synced
-
-
-def test_a_wal_with_only_its_header_and_last_commits_is_given_up(net):
-    host = single(net, faulty_disk=True, store__sync="1h")
-    host.process.kill()
-    host.up()  # checkpoints now, and so not among the following lines
-    for line in bulk(100, 2000, "unsynced"):
-        host.send([line])
-    host.process.kill()
-    with host.disk("hole", os.path.getsize(f"{host.journal}-wal") - 30000):
-        host.up().wait_status(journal_up=0)
-        wait_until(host.set_aside, 60, "the file is replaced")
-    host.wait_status(journal="ok")
 
 
 @pytest.mark.parametrize("file", ["blocks", "wal"])
