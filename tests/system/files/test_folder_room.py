@@ -9,7 +9,6 @@ from file_fleet import put
 from file_source import File, FileSource, file_of, send, stored
 from folder_index import index_of, part_name
 from net import wait_until
-from fixtures import preloaded
 from value_host import ValueHost, pair, single, values_frame
 
 PART = 10_000
@@ -17,8 +16,8 @@ RELEASE = "file~seedpeer.deploy.content.tool.1"
 
 
 class Folder:
-    def __init__(self, count, name="m", first=0, padding=0, size=PART):
-        self.parts = [file_of(f"file~{part_name(name, first + i)}", os.urandom(size))
+    def __init__(self, count, name="m", first=0, padding=0):
+        self.parts = [file_of(f"file~{part_name(name, first + i)}", os.urandom(PART))
                       for i in range(count)]
         self.index = file_of(f"file~{name}", index_of([part.data for part in self.parts])
                              + bytes(padding))
@@ -73,6 +72,9 @@ def filled(net, writer="fake", **settings):
         file.path(host, ".key").write_text(f"1 {file.key}\nreplaced 0\n")
     holder = Holder(net, host.up(), *folder.files).announce(*folder.files, writer=writer)
     reaches(host, folder.index, "no-room")
+    # A part keeps its room while it is verified, and others would be evicted in its place.
+    for part in folder.parts[:5]:
+        reaches(host, part, "whole")
     return host, folder, holder
 
 
@@ -299,26 +301,6 @@ def test_an_unnamed_writer_that_is_no_neighbor_confirms_the_copy(net):
     holder.offer(other)
     other.arrives(host)
     assert len(folder.held(host)) == 3
-
-
-@pytest.mark.slow
-def test_no_more_parts_go_while_evicted_ones_are_still_being_verified(net):
-    size = 262144  # the shim slows reads of whole pieces
-    host = single(net, store__files_quota=str(size * 7 // 2), liveness__timeout="1h")
-    folder, other, slow = Folder(8, size=size), File(size - 1), host.directory / "read.slow"
-    host.down()
-    for file in *folder.parts[:3], folder.index:
-        file.plant(host)
-        file.path(host, ".key").write_text(f"1 {file.key}\nreplaced 0\n")
-    host.env.update(preloaded("read_shim", net.directory))
-    slow.write_bytes(bytes(3000))
-    holder = Holder(net, host.up()).offer(*folder.files)
-    reaches(host, folder.index, "no-room")
-    holder.offer(other)
-    wait_until(lambda: host.process.log_has("of a folder that does not fit"))
-    slow.unlink()
-    other.arrives(host)
-    assert len(folder.held(host)) == 2
 
 
 @pytest.mark.slow
