@@ -100,3 +100,50 @@ TEST_WITH(random_damage_is_survived, set_up, tear_down)
 	}
 	close(fd);
 }
+
+/* Acts as if the block file could not be read for any row. */
+static bool fail_to_read(void *ctx, const struct raw_row *row)
+{
+	struct raw_scan *s = ctx;
+
+	(void)row;
+	s->failed_reads++;
+	return true;
+}
+
+static void execute(sqlite3 *db, const char *text)
+{
+	assert_int_equal(sql.exec(db, text, NULL, NULL, NULL), SQLITE_OK);
+}
+
+/* The commits after the damage may have been synced. */
+TEST_WITH(pages_added_after_damage_to_the_wal_are_no_tail, set_up, tear_down)
+{
+	struct raw_scan s = { .page_bytes = PAGE,
+			      .take = fail_to_read,
+			      .ctx = &s };
+	char wal[sizeof path + 4];
+	sqlite3 *db;
+	off_t damaged;
+	int fd;
+
+	snprintf(wal, sizeof wal, "%s-wal", path);
+	assert_int_equal(sql.open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL),
+			 0);
+	sql.db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+	execute(db, "PRAGMA synchronous = OFF; VACUUM;"
+		    "PRAGMA locking_mode = EXCLUSIVE;"
+		    "PRAGMA journal_mode = WAL; PRAGMA user_version = 1");
+	fd = open(wal, O_WRONLY);
+	damaged = lseek(fd, 0, SEEK_END) + FRAME_HEAD;
+	execute(db, "PRAGMA user_version = 2;"
+		    "INSERT INTO a SELECT id + 80, zeroblob(400) FROM a");
+	assert_int_equal(sql.close(db), SQLITE_OK);
+	assert_int_equal(pwrite(fd, "?", 1, damaged), 1);
+	close(fd);
+
+	assert_int_equal(raw_scan(path, &s), ERR_OK);
+	unlink(wal);
+	assert_int_equal(s.failed_reads, 120 + 160); /* of both scans */
+	assert_int_equal(s.failed_tail, 0);
+}
