@@ -136,6 +136,26 @@ def test_synced_pages_behind_a_readable_header_outlast_a_long_read_error(net):
     assert host.set_aside() == []
 
 
+def test_checkpointed_rows_outlast_a_long_read_error_of_their_blocks_and_the_wal(net):
+    """The daemon crashed after a checkpoint, before it had emptied the WAL."""
+    host = single(net, faulty_disk=True, store__sync="always")
+    wal = host.journal.with_name("messages.db-wal")
+    host.restart()
+    end = wal.stat().st_size
+    lines = bulk(600, 20000)
+    for first in range(0, 600, 60):
+        host.send(lines[first:first + 60])
+    host.process.kill()
+    frames = wal.read_bytes()
+    host.up().down()
+    wal.write_bytes(frames)
+    with host.disk("tail-wal", end), host.disk("tail-blocks"):
+        host.up().wait_status(journal_up=0)
+        time.sleep(35)  # a salvage is tried after 30 s
+    host.wait_status(journal="ok")
+    assert (host.set_aside(), host.status()["store_messages"]) == ([], 600)
+
+
 def test_readable_blocks_show_that_the_disk_is_not_down(net):
     host = single(net, faulty_disk=True)
     kept = queue_each(host, 60)
