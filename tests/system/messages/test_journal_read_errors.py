@@ -87,28 +87,6 @@ def test_a_damaged_file_outlasts_a_long_read_error(net):
     host.expect(lines)
 
 
-def test_unreadable_pages_that_only_a_failed_checkpoints_header_counts_are_given_up(net):
-    """The checkpoint could overwrite the old pages, but not add new ones."""
-    host = single(net, faulty_disk=True)
-    synced = bulk(3, 3500)
-    for line in synced:
-        host.send([line])
-    host.restart()
-    host.process.kill()
-    wal = host.journal.with_name("messages.db-wal")
-    frames, file_end = wal.read_bytes(), host.journal.stat().st_size
-    host.up()
-    for line in bulk(40, 3500, "unsynced"):
-        host.send([line])
-    host.down()
-    wal.write_bytes(frames + bytes(MIB))
-    with host.disk("tail-wal", len(frames)), host.disk("tail", file_end):
-        host.up().wait_status(journal_up=0)
-        wait_until(host.set_aside, 60, "the file is replaced")
-    host.wait_status(journal="ok")
-    assert host.texts() == synced
-
-
 @pytest.mark.parametrize("file", ["blocks", "wal"])
 def test_many_synced_rows_outlast_a_long_read_error(net, file):
     host = single(net, faulty_disk=True, store__sync="always")
@@ -136,24 +114,32 @@ def test_synced_pages_behind_a_readable_header_outlast_a_long_read_error(net):
     assert host.set_aside() == []
 
 
-def test_checkpointed_rows_outlast_a_long_read_error_of_their_blocks_and_the_wal(net):
-    """The daemon crashed after a checkpoint, before it had emptied the WAL."""
+def end_of_current_frames(wal):
+    """Frames from before the WAL's last reset have another salt."""
+    data, end = wal.read_bytes(), 32
+    while data[end + 8:end + 16] == data[16:24]:
+        end += 24 + PAGE
+    return end
+
+
+@pytest.mark.parametrize("fault, count, size", [("tail-blocks", 160, 20000), ("tail", 60, 15000)])
+def test_checkpointed_rows_outlast_a_long_read_error_of_the_wal_too(net, fault, count, size):
+    """The daemon crashed after a checkpoint, before it had emptied the WAL. The WAL's readable
+    commits then state fewer pages than the file has."""
     host = single(net, faulty_disk=True, store__sync="always")
     wal = host.journal.with_name("messages.db-wal")
-    host.restart()
-    end = wal.stat().st_size
-    lines = bulk(600, 20000)
-    for first in range(0, 600, 60):
-        host.send(lines[first:first + 60])
     host.process.kill()
-    frames = wal.read_bytes()
-    host.up().down()
-    wal.write_bytes(frames)
-    with host.disk("tail-wal", end), host.disk("tail-blocks"):
+    host.up()
+    first_commits = wal.read_bytes()[:end_of_current_frames(wal)]
+    for line in bulk(count, size):
+        host.send([line])
+    host.down()
+    wal.write_bytes(first_commits + bytes(40 * PAGE))
+    with host.disk("tail-wal", len(first_commits)), host.disk(fault):
         host.up().wait_status(journal_up=0)
         time.sleep(35)  # a salvage is tried after 30 s
-    host.wait_status(journal="ok")
-    assert (host.set_aside(), host.status()["store_messages"]) == ([], 600)
+        assert host.set_aside() == []
+    host.wait_status(journal="ok", store_messages=count)
 
 
 def test_readable_blocks_show_that_the_disk_is_not_down(net):
