@@ -117,7 +117,7 @@ def test_synced_pages_behind_a_readable_header_outlast_a_long_read_error(net):
 def end_of_current_frames(wal):
     """Frames from before the WAL's last reset have another salt."""
     data, end = wal.read_bytes(), 32
-    while data[end + 8:end + 16] == data[16:24]:
+    while end < len(data) and data[end + 8:end + 16] == data[16:24]:
         end += 24 + PAGE
     return end
 
@@ -134,6 +134,7 @@ def test_checkpointed_rows_outlast_a_long_read_error_of_the_wal_too(net, fault, 
     for line in bulk(count, size):
         host.send([line])
     host.down()
+    # Zeros stand in for the later commits. Once readable, they make the file count as damaged.
     wal.write_bytes(first_commits + bytes(40 * PAGE))
     with host.disk("tail-wal", len(first_commits)), host.disk(fault):
         host.up().wait_status(journal_up=0)
