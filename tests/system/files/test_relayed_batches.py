@@ -4,6 +4,7 @@ A stall may rightly cause another dial, so each test repeats its attempt until o
 """
 
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -18,9 +19,11 @@ pytestmark = pytest.mark.slow
 
 
 def dials(host):
+    """Excludes the periodic requests to seeds, which a slow download is likely to meet."""
     lines = Path(f"/proc/{host.process.pid}/net/snmp").read_text().splitlines()
     counters = dict(zip(*(line.split() for line in lines if line.startswith("Tcp:"))))
-    return int(counters["ActiveOpens"])
+    to_seeds = re.findall(r"out (Register|Get Peer List) ", host.process.log_text())
+    return int(counters["ActiveOpens"]) - len(to_seeds)
 
 
 @pytest.mark.hosts
