@@ -242,6 +242,7 @@ def test_failures_have_keys_an_age_and_a_reason(net, has_key):
     a.run("--put", "--json", input=as_import({f"app.{i}": "bad" for i in range(10, 80)}))
     for count in range(10, 80, 10):  # the hooks run in turn, so each ten get their own deadline
         wait_until(lambda: a.status()["values_failed"] >= count)
+    a.wait_status(values_failed=70)
     for patterns in [], ["app.>"]:
         asked = Command(a, has_key, "--applied", "--json", *patterns)
         assert asked.end() == (1, ["a failed"])
