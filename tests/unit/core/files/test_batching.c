@@ -35,6 +35,21 @@ TEST(a_batch_ends_if_its_source_lacks_most_files)
 	assert_int_equal(requested(1000), BATCH_FIRST_CREDIT);
 }
 
+TEST(the_lowest_address_leads_a_lan_that_has_other_members)
+{
+	const struct addr lan[] = { { .ip = { 1 } },
+				    { .ip = { 2 } },
+				    { .ip = { 3 } } };
+	const struct addr falling[] = { lan[2], lan[0] };
+
+	assert_int_equal(batching_lan_role(&lan[0], lan, 0), LAN_ALONE);
+	assert_int_equal(batching_lan_role(&lan[0], lan, 1), LAN_ALONE);
+	assert_int_equal(batching_lan_role(&lan[0], lan, 3), LAN_LEADER);
+	assert_int_equal(batching_lan_role(&lan[0], falling, 2), LAN_LEADER);
+	assert_int_equal(batching_lan_role(&lan[1], lan, 3), LAN_FOLLOWER);
+	assert_int_equal(batching_lan_role(&lan[1], falling, 2), LAN_FOLLOWER);
+}
+
 TEST(a_lan_is_asked_less_often_the_more_files_it_has_lacked)
 {
 	const unsigned rows[][3] = {
