@@ -5,47 +5,52 @@ A stall may rightly cause another dial, so each test repeats its attempt until o
 
 import os
 import re
-from pathlib import Path
+import subprocess
 
 import pytest
 from file_source import File, publish
+from late import stretch
 from machine_helpers import machine
 from net import wait_until
 from relayed import start_seeds
-from routers import all_answer, shops
+from routers import shops
 from value_host import ValueHost
 
 pytestmark = pytest.mark.slow
 
+PART_BYTES = 66_000  # a folder packs smaller files into one part
 
-def dials(host):
-    """Excludes the periodic requests to seeds, which a slow download is likely to meet."""
-    lines = Path(f"/proc/{host.process.pid}/net/snmp").read_text().splitlines()
-    counters = dict(zip(*(line.split() for line in lines if line.startswith("Tcp:"))))
-    to_seeds = re.findall(r"out (Register|Get Peer List) ", host.process.log_text())
-    return int(counters["ActiveOpens"]) - len(to_seeds)
+
+def batch_connections(host):
+    """The local addresses of the connections that have received more than four files."""
+    listing = subprocess.check_output([*host.prefix, "ss", "-HOtni", "state", "established"],
+                                      cwd=host.net.directory, text=True)
+    received = re.findall(r"^\d+ +\d+ +(\S+) .* bytes_received:(\d+)", listing, re.M)
+    return {address for address, count in received if int(count) > 4 * PART_BYTES}
 
 
 @pytest.mark.hosts
 def test_a_machine_alone_in_its_lan_keeps_its_batches(net):
-    def later_dials():
-        for i in range(100):
-            (source / str(i)).write_bytes(os.urandom(66_000))
-        assert servers[0].run("upload", "--mirror", str(source), "m", "--confirm").returncode == 0
-        begun = shop.status()["files_received_bytes"] + 5 * 66_000
-        download = shop.command("download", "m", "index")
-        wait_until(lambda: shop.status()["files_received_bytes"] > begun, 30)
-        before = dials(shop)
-        assert download.wait(30) == 0
-        return dials(shop) - before
+    """Counts batches, not dials, because a slow download rightly dials for single files too."""
+    def batches():
+        for i in range(45):
+            (source / str(i)).write_bytes(os.urandom(PART_BYTES))
+        assert server.run("upload", "--mirror", str(source), "m", "--confirm").returncode == 0
+        download, seen = shop.command("download", "m", "index"), set()
+        wait_until(lambda: seen.update(batch_connections(shop)) or not download.running(),
+                   30 * stretch(), "the download ends")
+        assert download.wait() == 0
+        return len(seen)
 
     source = net.directory / "source"
     source.mkdir()
-    with shops(net, 1, 1) as (_, servers, (shop,)):
-        shop.configure({"store.keep_files": "none", "store.files_rate": "4M"})
+    with shops(net, 1, 1) as (_, (server, *others), (shop,)):
+        for other in others:  # a second source would get its own batch
+            other.down()
+        shop.configure({"store.keep_files": "none", "store.files_rate": "1M"})
         shop.up()
-        wait_until(lambda: all_answer(servers[0], 4), 30, "all answer")
-        assert any(later_dials() == 0 for _ in range(4))
+        wait_until(lambda: server.run("query", "ping", "--machine", shop.name).returncode == 0)
+        assert any(batches() == 1 for _ in range(4))
 
 
 def test_a_relayed_writer_is_dialed_once_for_its_small_files(net):
