@@ -134,7 +134,7 @@ def test_checkpointed_rows_outlast_a_long_read_error_of_the_wal_too(net, fault, 
     for line in bulk(count, size):
         host.send([line])
     host.down()
-    # Zeros stand in for the later commits. Once readable, they make the file count as damaged.
+    # Zeros stand in for the later commits, which the fault makes unreadable.
     wal.write_bytes(first_commits + bytes(40 * PAGE))
     with host.disk("tail-wal", len(first_commits)), host.disk(fault):
         host.up().wait_status(journal_up=0)
