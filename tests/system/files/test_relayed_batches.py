@@ -31,9 +31,12 @@ def batch_connections(host):
 
 @pytest.mark.hosts
 def test_a_machine_alone_in_its_lan_keeps_its_batches(net):
-    """Counts batches, not dials, because a slow download rightly dials for single files too."""
+    """Counts batches, not dials, because a slow download rightly dials for single files too.
+
+    The machine's role in its LAN shows here only by chance, so test_batching.c checks that.
+    """
     def batches():
-        for i in range(45):
+        for i in range(64):  # more than a batch holds at once
             (source / str(i)).write_bytes(os.urandom(PART_BYTES))
         assert server.run("upload", "--mirror", str(source), "m", "--confirm").returncode == 0
         download, seen = shop.command("download", "m", "index"), set()

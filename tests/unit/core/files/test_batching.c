@@ -37,9 +37,9 @@ TEST(a_batch_ends_if_its_source_lacks_most_files)
 
 TEST(the_lowest_address_leads_a_lan_that_has_other_members)
 {
-	const struct addr lan[] = { { .ip = { 1 } },
-				    { .ip = { 2 } },
-				    { .ip = { 3 } } };
+	const struct addr lan[] = { { .ip = { [15] = 1 } },
+				    { .ip = { [15] = 2 } },
+				    { .ip = { [15] = 3 } } };
 	const struct addr falling[] = { lan[2], lan[0] };
 
 	assert_int_equal(batching_lan_role(&lan[0], lan, 0), LAN_ALONE);
