@@ -11,7 +11,7 @@ import subprocess
 from journal_host import JournalHost
 from late import stretch
 from machine_helpers import gather, machine, rows, switch_off
-from net import BIN, DEADLINE, SLOW, wait_until
+from net import BIN, SLOW, wait_until
 
 DEPLOY = str(BIN / "deploy")
 # Seconds for timers that must expire, but only after the rest has had its time on a busy machine.
@@ -111,8 +111,8 @@ class DeployFleet:
         for process in self.net.processes:
             if process.name.endswith("-agent") and process.running() and process.can_stop():
                 process.popen.terminate()
-                with contextlib.suppress(subprocess.TimeoutExpired):
-                    process.popen.wait(DEADLINE)
+                with contextlib.suppress(AssertionError):  # net.close() reports it
+                    process.wait()
 
     def new_key(self, name):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name,
