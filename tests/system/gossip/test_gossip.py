@@ -463,7 +463,7 @@ def test_a_neighbor_that_does_not_read_holds_up_nobody(net, full):
         assert conn.ask("Peer Request", T, **asked)["verdict"] == "accepted"
     n = 150_000 if full else 20_000
     lines = [b"%07d " % i + b"q" * 492 for i in range(n)]
-    portion = 50_000  # fits into a store, or a receiver that stalls would rightly get a gap
+    portion = 40_000  # within a store's guaranteed half, or a stalled receiver rightly gets a gap
     for start in range(0, n, portion):
         done = net.send(lines[start:start + portion], timeout=90)
         assert done.returncode == 0, done.stderr
