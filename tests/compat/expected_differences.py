@@ -334,6 +334,7 @@ for version in "0.13.0", "0.14.0":
     EXPECTED[version]["test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it"] = (
         "it looks for the new metric value_links in the old manual")
 
+EXPECTED["0.16.0"] = {}
 EXPECTED["0.15.0"] = {
     "test_versions.py::test_the_library_has_the_number_of_this_version":
         "it expects the version number of its own release",
