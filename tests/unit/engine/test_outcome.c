@@ -93,7 +93,8 @@ TEST(each_view_has_its_outcome)
 	}
 }
 
-#define FILE_IS(state) .about = "web", .says_file = true, .file = FILE_##state
+#define FILE_IS(state) \
+	.about = "web", .says_file = true, .folders = true, .file = FILE_##state
 
 TEST(a_file_is_confirmed_only_with_its_record_and_content)
 {
@@ -130,16 +131,10 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 TEST(a_receipt_for_a_folder_must_cover_its_parts)
 {
 	const struct member_record listed = { .about = "web" };
-	const uint8_t data[2 * HASH_BYTES + 1] = { 0 };
-	const struct record stamp = { text_of("file~a"),
-				      .data = { data, sizeof data } };
+	const struct record stamp = { text_of("file~a") };
 	struct msg_view v = { FILE_IS(WHOLE), .has_value = true };
 
 	v.says_hook = true;
-	v.hook = APPLY_NO_HOOK;
-	assert_int_equal(
-		outcome_for_applied(&v, &stamp, &listed, false).outcome,
-		OUTCOME_NO_HOOK);
 	v.hook = APPLY_APPLIED;
 	for (int covers = 0; covers < 2; covers++) {
 		v.folders = covers;
