@@ -26,4 +26,4 @@ nm -Du $root/lib/libmicrohttpd.so | sed -n 's/.* \(gnutls_[a-z0-9_]*\).*/int \1(
 # shellcheck disable=SC2016 # the loader expands it
 exec "$@" CC=musl-gcc CPPFLAGS="-isystem $root/include" EDIT= \
 	LDFLAGS="-L$root/lib -Wl,--allow-shlib-undefined,-rpath,'"'$$ORIGIN/../root/lib'"'" \
-	LDLIBS='-Wl,--no-as-needed -lglue -lcjson -linih -lsodium'
+	LDLIBS='-Wl,--no-as-needed -lglue -lcjson -linih -lsodium -lsqlite3 -lzstd'

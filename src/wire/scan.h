@@ -16,7 +16,7 @@
 
 #define SCAN_DEPTH_MAX 8
 #define SCAN_VALUES_MAX 4096 /* cJSON takes 80 bytes a value: 320 KiB */
-#define SCAN_KEYS_MAX 40     /* in one object; up to 0.6.0 it is 32 */
+#define SCAN_KEYS_MAX 40     /* in one object */
 /* bytes; cJSON stumbles over more, our longest has 16 */
 #define SCAN_NUMBER_MAX 63
 

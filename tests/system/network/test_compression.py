@@ -4,10 +4,8 @@ import base64
 import contextlib
 import os
 import signal
-import subprocess
 
 import pytest
-from build_helpers import CC
 from client import frame
 from compression_helpers import keyed_machine, travels_compressed
 from journal_host import bulk
@@ -69,17 +67,6 @@ def test_the_record_of_the_peer_reply_may_be_compressed(net):
     shop = keyed_machine(net, "shop", True).up()
     shop.process.wait_log("dialed, 1 neighbor now")
     shop.wait_status(store_messages=200)
-
-
-@pytest.mark.parametrize("lacks", [0, 1], ids=["acceptor", "dialer"])
-def test_a_machine_without_libzstd_warns_and_works(net, lacks):
-    hosts = [keyed_machine(net, name, True) for name in ("office", "shop")]
-    subprocess.run([*CC, "-shared", "-xc", "/dev/null", "-o", net.directory / "libzstd.so.1"],
-                   check=True)
-    hosts[lacks].env["LD_LIBRARY_PATH"] = str(net.directory)
-    gather(net, *hosts)
-    hosts[lacks].process.wait_log("compress has no effect: libzstd.so.1 is not installed")
-    assert not travels_compressed(*hosts) and not travels_compressed(*hosts[::-1])
 
 
 def test_without_a_key_it_warns_and_works(net, seed):

@@ -1,9 +1,6 @@
 """Folded records between processes. tests/unit/wire/test_fold.c has the codec."""
 
-import subprocess
-
 import pytest
-from build_helpers import CC
 from client import frame
 from compression_helpers import keyed_machine, link_kind, make_distant
 from journal_host import bulk
@@ -39,15 +36,10 @@ def test_a_relayed_link_folds_messages_and_values(net):
     assert any(cost_of_values(attempt) < 125_000 for attempt in range(3))
 
 
-@pytest.mark.parametrize("has_libzstd", [True, False], ids=["zstd", "no zstd"])
-def test_compression_wins_unless_the_dialer_lacks_libzstd(net, has_libzstd):
+def test_compression_wins_over_folding(net):
     office, shop = keyed_machine(net, "office", True), make_distant(keyed_machine(net, "shop"))
-    if not has_libzstd:
-        subprocess.run([*CC, "-shared", "-xc", "/dev/null", "-o", net.directory / "libzstd.so.1"],
-                       check=True)
-        shop.env["LD_LIBRARY_PATH"] = str(net.directory)
     gather(net, office, shop)
-    assert link_kind(office, shop) == ("compressed" if has_libzstd else "folded")
+    assert link_kind(office, shop) == "compressed"
 
 
 def test_a_program_without_a_daemon_catches_up_on_folded_messages(net):
