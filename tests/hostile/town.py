@@ -53,7 +53,7 @@ class Neighbor(client.Conn):
         self.changed = threading.Condition()
         self.follows = follows and [*follows.values()]
         self.heard, self.said, self.nonce, self.over = Counter(), set(), None, False
-        reply = self.ask("Peer Request", neighbors=4, **self.who)
+        reply = self.ask("Peer Request", neighbors=4, **self.who, **client.LINK_OFFERS)
         assert reply["verdict"] == "accepted", reply
         if deaf:
             self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)

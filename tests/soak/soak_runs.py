@@ -15,7 +15,7 @@ EARLY, RUNS = 400, 66_000
 def publish(machine, numbers, topic):
     """Adds a run with one message for each number."""
     now = int(time.time() * 1000)
-    with years.old_neighbor(machine.address(), ages=True, history=False) as link:
+    with years.old_neighbor(machine.address(), history=False) as link:
         link.send("Have", ranges=[], all=True)
         for part in years.parts(numbers, 250):
             link.send_bytes(b"".join(client.frame({"topic": topic, **client.message(

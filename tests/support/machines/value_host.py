@@ -180,14 +180,16 @@ def mock_daemon(host, *replies):
 
 def value_link(host, values=True):
     """Returns the link of a new fake neighbor, which has begun an exchange if it holds values."""
-    fake = host.net.fake()
-    link = fake._add(client.Link(fake, True, address=host.listen))
-    request = client.message("Peer Request", neighbors=4, **fake.who)
-    link.send_bytes(client.frame({**request, "values": values}))
-    assert link.wait("Peer Reply")["verdict"] == "accepted"
+    offers = client.VALUE_OFFERS if values else {}
+    link = host.net.fake().link(host.listen, graft=False, **offers)
     if values:
         link.sums = link.wait("Sums")
     return link
+
+
+def sums_frame(**fields):
+    """Opens an exchange as a daemon does. Without `total`, the sender's table is empty."""
+    return client.frame({"type": "Sums", "round": 1, "bulk": True, "seals": True, **fields})
 
 
 def values_frame(*records, **fields):

@@ -53,7 +53,7 @@ def come_and_go(machine, keys):
 
 def retire_machines(machine, count):
     """Adds the marks that `peer forget` leaves."""
-    with old_neighbor(machine.address(), values=True) as link:
+    with old_neighbor(machine.address(), **client.VALUE_OFFERS) as link:
         link.send_bytes(values_frame(*(record(b"$till-%d" % i, deleted=1) for i in range(count))))
 
 
@@ -64,7 +64,7 @@ def add_runs(machines, count):
     total = machines[0].status()["store_messages"] + count
     runs = [(f"10.77.2.{i % SHOPS + 1}:4000", DAY_MS + LIFE_MS * (count - 1 - i) // count)
             for i in range(count)]
-    with old_neighbor(machines[0].address(), ages=True) as link:
+    with old_neighbor(machines[0].address()) as link:
         link.send("Have", ranges=[], all=True)
         for part in parts(runs, 250):
             link.send("Have", ranges=[], ages=[[at, now - age, 0, 1, age] for at, age in part])

@@ -13,10 +13,7 @@ DAY_MS = 86_400_000
 def old_neighbor(address, host=ROUTER, **offers):
     """Yields the link of a fake neighbor, which then leaves in good order."""
     with client.FakePeer(host) as fake:
-        link = fake._add(client.Link(fake, True, address=address))
-        request = client.message("Peer Request", neighbors=0, urgent=True, **fake.who)
-        link.send_bytes(client.frame({**request, **offers}))
-        assert link.wait("Peer Reply")["verdict"] == "accepted"
+        link = fake.link(address, graft=False, neighbors=0, urgent=True, **offers)
         yield link
         link.ping()
         link.send("Bye", reason="shutdown")
@@ -28,7 +25,7 @@ def fill_stores(address, host, runs, messages):
     They have expired, so they are stored but reach no consumer. Returns the runs."""
     then, each = int(time.time() * 1000) - DAY_MS, -(-messages // runs)
     origins = [(f"{host}:{1000 + i}", then + i) for i in range(runs)]
-    with old_neighbor(address, host, ages=True) as link:
+    with old_neighbor(address, host) as link:
         link.send("Have", ranges=[], all=True)
         for at, start in origins:
             link.send("Have", ranges=[], ages=[[at, start, 0, each, DAY_MS]])

@@ -459,7 +459,7 @@ def test_a_neighbor_that_does_not_read_holds_up_nobody(net, full):
     deaf = [client.Conn(p.address, timeout=T) for p in peers]
     for i, conn in enumerate(deaf):
         fake = net.fake()
-        asked = {**fake.who, "neighbors": 4}
+        asked = {**fake.who, "neighbors": 4, **client.LINK_OFFERS}
         assert conn.ask("Peer Request", T, **asked)["verdict"] == "accepted"
     n = 150_000 if full else 20_000
     lines = [b"%07d " % i + b"q" * 492 for i in range(n)]

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
+from client import LINK_OFFERS
 from local_host import KEY, LocalHost
 from net import PEER, free_port, wait_until
 from relayed import ADDRESS, listen, machine, start_seeds, tell
@@ -45,7 +46,8 @@ def test_a_dialer_offers_brief_pings_and_follows_the_reply(net, brief):
     net.peer(settings={"overlay.dial_timeout": "1m"})
     link = fake.requested()
     assert link.wait("Peer Request")["brief"]
-    link.send("Peer Reply", verdict="accepted", neighbors=1, brief=brief, **fake.who)
+    link.send("Peer Reply", verdict="accepted", neighbors=1, brief=brief, **fake.who,
+              **LINK_OFFERS)
     link.send("Liveliness", nonce=7)
     link.wait("Pong" if brief else "Liveliness Reply")
 

@@ -159,7 +159,8 @@ def test_when_both_dial_at_once_the_dialer_with_the_smaller_identity_wins(net, s
     mine, reply = fake.ask_link(peer.address, T)
     # Only then is the peer's own request answered, so both are "accepted".
     try:
-        theirs.send("Peer Reply", verdict="accepted", neighbors=1, **fake.who)
+        theirs.send("Peer Reply", verdict="accepted", neighbors=1, **fake.who,
+                    **client.LINK_OFFERS)
     except client.Ended:
         pass
     stays, goes = (theirs, mine) if smaller == "the peer" else (mine, theirs)
