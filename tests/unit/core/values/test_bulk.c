@@ -2,8 +2,7 @@
  * frames the test writes. */
 #include "pings.h"
 #include "records.h"
-
-#include "core/values/value_link.h"
+#include "value_neighbors.h"
 
 #define LARGE 20000
 #define LINKS 3
@@ -23,11 +22,9 @@ static void hear_values(uint8_t slot, struct msg_values values)
 	     &(struct message){ .type = MSG_VALUES, .values = values });
 }
 
-static void hear_sums(uint8_t slot, uint64_t round, bool bulk)
+static void hear_sums(uint8_t slot, uint64_t round)
 {
-	hear(f, slot,
-	     &(struct message){ .type = MSG_SUMS,
-				.sums = { round, .bulk = bulk } });
+	hear_daemon_sums(f, slot, (struct msg_sums){ .round = round });
 }
 
 static int setup(void **state)
@@ -37,14 +34,9 @@ static int setup(void **state)
 	f->values = true;
 	fixture_relink(f, 0);
 	for (uint8_t i = 0; i < LINKS; i++) {
-		struct msg_peer_request m = { .id = number_id(i),
-					      .neighbors = 8,
-					      .values = true,
-					      .ids = true };
-
-		assert_int_equal(request_as(f, &m), i);
+		accept_daemon(f, i);
 		frames[i] = 0;
-		hear_sums(i, 1, true);
+		hear_sums(i, 1);
 		hear_values(i, (struct msg_values){ .round = 1 });
 	}
 	return 0;
@@ -154,18 +146,10 @@ BULK_TEST(sends_the_wanted_chunks_and_only_then_asks_to_acknowledge)
 	assert_sent(1, "?");
 }
 
-BULK_TEST(a_neighbor_without_bulk_is_sent_everything)
-{
-	hear_sums(0, 2, false);
-	put("a", 1, LARGE);
-	assert_sent(0, "a?");
-	assert_null(said_to(f, 0, MSG_OFFER, 0));
-}
-
 BULK_TEST(an_answer_includes_bulk)
 {
 	put("a", 1, LARGE);
-	hear_sums(0, 2, true);
+	hear_sums(0, 2);
 	hear(f, 0, &(struct message){ .type = MSG_IDS_END, .ids.round = 2 });
 	assert_sent(0, "a?");
 }
@@ -406,13 +390,11 @@ static void hear_round(uint8_t slot, enum message_type type)
 /* Two neighbors that are ahead begin a round, and the first one answers. */
 static void begin_return(size_t size)
 {
-	struct message sums = { .type = MSG_SUMS,
-				.sums = { 2, .again = true, .complete = true,
-					  .bulk = true } };
+	struct msg_sums sums = { 2, .again = true, .complete = true };
 
 	put("a", 1, size);
 	for (uint8_t i = 0; i < 2; i++) {
-		hear(f, i, &sums);
+		hear_daemon_sums(f, i, sums);
 		hear_round(i, MSG_GET_IDS);
 	}
 	hear_values(0, (struct msg_values){ .round = 2 });
@@ -465,7 +447,7 @@ BULK_TEST(an_answer_omits_a_listed_record_that_arrived_meanwhile)
 	struct message ids = { .type = MSG_IDS, .ids.round = 2 };
 
 	hear_record(1, "a", 1);
-	hear_sums(0, 2, true);
+	hear_sums(0, 2);
 	hear_record(1, "a", 2);
 	hear_record(1, "b", 3);
 	ids.ids.bytes = (struct bytes){ table_find(table(), text_of("a"))->id.b,

@@ -2,8 +2,7 @@
  * neighbors whose frames the test writes. */
 #include "pings.h"
 #include "records.h"
-
-#include "core/values/value_link.h"
+#include "value_neighbors.h"
 
 #define TURN_MS 1800
 #define PACE_MS 20
@@ -74,26 +73,15 @@ static struct hash total(const struct value_table *t)
 
 static void hear_sums(uint8_t slot, uint64_t round)
 {
-	hear(f, slot,
-	     &(struct message){ .type = MSG_SUMS,
-				.sums = { round, .complete = true, .bulk = true,
-					  .current = are_current,
-					  .total = total(&theirs) } });
-}
-
-static void accept_link(uint8_t slot)
-{
-	struct msg_peer_request m = { .id = number_id(slot),
-				      .neighbors = 8,
-				      .values = true,
-				      .ids = true };
-
-	assert_int_equal(request_as(f, &m), slot);
+	hear_daemon_sums(f, slot,
+			 (struct msg_sums){ round, .complete = true,
+					    .current = are_current,
+					    .total = total(&theirs) });
 }
 
 static void meet(uint8_t slot, bool dialed)
 {
-	accept_link(slot);
+	accept_daemon(f, slot);
 	f->node->n.links[slot].info.dialed = dialed;
 	hear_sums(slot, 1);
 }
@@ -165,9 +153,10 @@ COMPARE_TEST(equal_tables_exchange_only_their_totals)
 	fill(table(), 100);
 	fill(&theirs, 100);
 	expected = total(table());
-	accept_link(0);
+	accept_daemon(f, 0);
 	assert_true(effect_one(f, EF_VERDICT)->say.peer_reply.ids);
-	assert_int_equal(said_to(f, 0, MSG_SUMS, 0)->sums.sums.n, 0);
+	assert_true(effect_one(f, EF_VERDICT)->say.peer_reply.marks);
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.bulk);
 	assert_memory_equal(&said_to(f, 0, MSG_SUMS, 0)->sums.total, &expected,
 			    sizeof expected);
 	hear_sums(0, 1);
@@ -221,7 +210,7 @@ COMPARE_TEST(lists_only_the_buckets_that_differ_one_part_at_a_time)
 	bucket = table_at(table(), 7)->bucket;
 	for (uint32_t i = 0; table_at(table(), i) != NULL; i++)
 		expected += table_at(table(), i)->bucket == bucket;
-	accept_link(0);
+	accept_daemon(f, 0);
 	for (hear_get_ids(0);; link_event(f, 0, EV_DRAINED)) {
 		if (was_sent(0, MSG_IDS))
 			listed += said_to(f, 0, MSG_IDS, 0)->ids.bytes.n;
@@ -279,7 +268,7 @@ COMPARE_TEST(a_dialer_takes_the_news_from_one_neighbor_and_echoes_nothing)
 
 COMPARE_TEST(lists_again_in_a_new_round)
 {
-	accept_link(0);
+	accept_daemon(f, 0);
 	hear_get_ids(0);
 	link_event(f, 0, EV_FULL);
 	link_event(f, 0, EV_DRAINED);
@@ -317,7 +306,7 @@ COMPARE_TEST(a_current_table_does_not_wait_for_one_that_it_has_dialed)
 	meet(0, false);
 	hear_record(0, "a", 1);
 	change(&theirs, "a", 2);
-	accept_link(1);
+	accept_daemon(f, 1);
 	assert_true(said_to(f, 1, MSG_SUMS, 0)->sums.current);
 	f->node->n.links[1].info.dialed = true;
 	hear_sums(1, 1);
@@ -388,25 +377,6 @@ COMPARE_TEST(a_table_that_fills_up_goes_on_answering)
 	assert_sent_only(0, "a", 1);
 }
 
-COMPARE_TEST(echoes_no_bucket_that_has_become_equal_on_a_link_without_ids)
-{
-	struct msg_peer_request old = { .id = number_id(1),
-					.neighbors = 8,
-					.values = true };
-	struct msg_sums sums = { 1, .sums = { theirs.sums[0].b,
-					      sizeof theirs.sums } };
-
-	change(&theirs, "a", 1);
-	meet(0, false);
-	assert_int_equal(request_as(f, &old), 1);
-	hear(f, 1, &(struct message){ .type = MSG_SUMS, .sums = sums });
-	hear_record(0, "a", 1);
-	assert_false(was_sent(1, MSG_VALUES));
-	change(&theirs, "a", 2);
-	hear_record(0, "a", 0);
-	assert_sent_only(1, "a", 0);
-}
-
 COMPARE_TEST(a_lost_neighbor_loses_its_turn_at_once)
 {
 	return_to_two(true);
@@ -417,7 +387,7 @@ COMPARE_TEST(a_lost_neighbor_loses_its_turn_at_once)
 COMPARE_TEST(a_dialer_does_not_wait_for_a_new_table)
 {
 	change(table(), "a", 1);
-	accept_link(0);
+	accept_daemon(f, 0);
 	f->node->n.links[0].info.dialed = true;
 	hear(f, 0, &(struct message){ .type = MSG_SUMS, .sums.round = 1 });
 	assert_true(was_sent(0, MSG_GET_IDS));

@@ -1,8 +1,8 @@
 /* One daemon, and neighbors whose frames the test writes (R25). */
 #include "core/values/exchange.h"
 
-#include "node_fixture.h"
 #include "records.h"
+#include "value_neighbors.h"
 
 #define LARGE 60000
 #define RETRY_MS 1000
@@ -43,11 +43,9 @@ static struct value_outlook outlook(void)
 
 static void link_daemon(uint8_t slot, const char *key, bool require_signed)
 {
-	struct msg_peer_request m = { .id = number_id(slot),
-				      .neighbors = 8,
-				      .require_signed = require_signed,
-				      .values = true };
+	struct msg_peer_request m = daemon_request(slot);
 
+	m.require_signed = require_signed;
 	step(f, &(struct event){ .kind = EV_REQUEST,
 				 .request = { .conn = ++f->conns,
 					      .from = m.id.addr,
@@ -58,7 +56,8 @@ static void link_daemon(uint8_t slot, const char *key, bool require_signed)
 
 static void hear_sums(uint8_t slot, struct msg_sums sums)
 {
-	hear(f, slot, &(struct message){ .type = MSG_SUMS, .sums = sums });
+	hear_daemon_sums(f, slot, sums);
+	list_no_ids(f, slot);
 }
 
 static void hear_values(uint8_t slot, struct msg_values values)
@@ -88,6 +87,7 @@ static void meet(uint8_t slot, bool complete)
 static void answer(uint8_t slot, uint64_t round)
 {
 	hear_values(slot, (struct msg_values){ .round = round });
+	list_no_ids(f, slot);
 }
 
 static void put(const char *key, size_t size)
@@ -129,22 +129,6 @@ EXCHANGE_TEST(keeps_values_from_a_peer_without_them)
 	assert_int_equal(stats(f).rejected, 2);
 	assert_int_equal(table()->live, 1);
 	assert_int_not_equal(outlook().company, VALUES_SHARED);
-}
-
-EXCHANGE_TEST(sends_only_the_buckets_that_differ)
-{
-	struct hash sums[VALUE_BUCKETS];
-
-	put("a", 1);
-	memcpy(sums, table()->sums, sizeof sums);
-	put("b", 1);
-	link_daemon(0, NULL, false);
-	hear_sums(0,
-		  (struct msg_sums){ 7, .sums = { sums[0].b, sizeof sums } });
-	assert_text(first_record(sent(0)->records).key, "b");
-	assert_int_equal(sent(0)->records.n,
-			 found_record(table(), "b").encoded.n);
-	assert_int_equal(sent(0)->round, 7);
 }
 
 EXCHANGE_TEST(passes_on_a_winning_record_but_not_back)
@@ -213,8 +197,9 @@ EXCHANGE_TEST(starts_again_after_an_overflow)
 	link_event(f, 0, EV_DRAINED);
 	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.again);
 	assert_null(sent(0));
-	hear_sums(0, (struct msg_sums){ .round = 2, .again = true });
+	hear_daemon_sums(f, 0, (struct msg_sums){ .round = 2, .again = true });
 	assert_false(said_to(f, 0, MSG_SUMS, 0)->sums.again);
+	list_no_ids(f, 0);
 	assert_text(first_record(sent(0)->records).key, "a");
 	assert_int_equal(sent(0)->serial, table()->serial);
 }
@@ -258,7 +243,7 @@ EXCHANGE_TEST(a_new_neighbor_does_not_complete_a_table_that_has_refused)
 	link_daemon(1, NULL, false);
 	assert_true(said_to(f, 1, MSG_SUMS, 0)->sums.refused);
 	hear_sums(1, (struct msg_sums){ .round = 1, .complete = true });
-	answer(1, 1);
+	hear_values(1, (struct msg_values){ .round = 1 });
 	assert_int_equal(outlook().table, TABLE_COMPLETE);
 	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.complete);
 }
@@ -275,7 +260,7 @@ EXCHANGE_TEST(a_neighbor_that_has_refused_does_not_complete_a_new_table)
 
 static void hear_refusal(uint64_t round)
 {
-	hear_sums(0, (struct msg_sums){ round, .refused = true, .bulk = true });
+	hear_sums(0, (struct msg_sums){ round, .refused = true });
 }
 
 EXCHANGE_TEST(tables_that_have_both_refused_are_complete_once_there_is_room)
@@ -373,166 +358,6 @@ EXCHANGE_TEST(skips_that_pause_for_again_and_after_an_overflow)
 	assert_non_null(sent(0));
 }
 
-/* Adds marks of files up to the room of older daemons, and returns how many. */
-static int add_many_files(void)
-{
-	char key[64];
-	int n = 0;
-
-	for (; !table_has_many_files(table()) && n < 200000; n++) {
-		(void)snprintf(key, sizeof key, "file~report-%d", n);
-		assert_int_equal(merge_record(table(), key, 1, DELETED, 1),
-				 ERR_OK);
-	}
-	step_kind(f, EV_VALUES);
-	return n;
-}
-
-enum approach {
-	ASKS,
-	FOLLOWS_ANOTHER,
-	REPEATS,
-	ROTATION,
-	REPAIR,
-	INTRODUCTION
-};
-
-/* Returns whether that daemon becomes a neighbor, and removes it again. */
-static bool is_linked(enum approach how, struct msg_peer_request m)
-{
-	struct msg_peer_reply reply = { PEER_ACCEPTED, m.id, m.neighbors + 1,
-					.values = m.values, .marks = m.marks };
-	struct dial *d = &f->node->m.overlay.dials[0];
-	bool linked;
-
-	f->node->m.overlay.declined_ms = f->now - 54000;
-	if (how == FOLLOWS_ANOTHER) {
-		f->node->m.overlay.declined = number_addr(2);
-		f->node->m.overlay.declined_ms = f->now;
-	}
-	if (how >= ROTATION) {
-		step(f, &(struct event){ .kind = EV_DIAL, .dial = m.id.addr });
-		assert_true(effect_one(f, EF_DIAL)->dial.request.marks);
-		if (how != INTRODUCTION)
-			d->to.via = (struct addr){ 0 };
-		if (how == REPAIR)
-			d->purpose = DIAL_LINK;
-		dial_replies(f, d->id, &reply);
-	} else if (request_as(f, &m) == 0) {
-		assert_int_equal(
-			effect_one(f, EF_VERDICT)->say.peer_reply.marks,
-			m.marks);
-	} else if (how == REPEATS) {
-		(void)request_as(f, &m);
-	}
-	linked = f->node->n.links[0].up;
-	if (linked) {
-		assert_int_equal(f->node->n.links[0].marks, m.marks);
-		hear_bye(f, 0);
-	}
-	return linked;
-}
-
-EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
-{
-	struct identity id = number_id(1), relayed = { 1, relayed_addr(1) };
-	const struct {
-		struct msg_peer_request daemon;
-		enum approach how;
-		bool rare;
-	} rows[] = {
-		{ { id, 4, .values = true }, ASKS, true },
-		{ { id, 4, .values = true }, FOLLOWS_ANOTHER, true },
-		{ { id, 4, .values = true }, ROTATION, true },
-		{ { relayed, 2, .values = true }, ASKS, true },
-		{ { id, 4, .values = true }, REPEATS, false },
-		{ { id, 4, .values = true }, REPAIR, false },
-		{ { id, 4, .values = true }, INTRODUCTION, false },
-		{ { id, 3, .values = true }, ASKS, false },
-		{ { id, 3, .values = true }, ROTATION, false },
-		{ { id, 4, .values = true, .marks = true }, ASKS, false },
-		{ { id, 4, .values = true, .marks = true }, ROTATION, false },
-		{ { id, 4, .values = false }, ASKS, false },
-		{ { id, 4, .values = false }, ROTATION, false },
-	};
-
-	assert_true(is_linked(ASKS, rows[0].daemon));
-	put("large", LARGE);
-	assert_int_equal(table()->file_bytes, 0);
-	assert_in_range(add_many_files(), 80000, 120000);
-	EACH_ROW (i, rows) {
-		unsigned links = 0;
-
-		for (int k = 0; k < 600; k++)
-			links += is_linked(rows[i].how, rows[i].daemon);
-		assert_in_range(links, rows[i].rare ? 1 : 600,
-				rows[i].rare ? 30 : 600);
-	}
-}
-
-/* Lets the link drain until the answer has ended. */
-static void finish_answer(uint8_t slot)
-{
-	while (sent(slot)->round == 0)
-		link_event(f, slot, EV_DRAINED);
-}
-
-/* Returns whether a refusal is answered a day later. */
-static bool is_answered_again(uint8_t slot)
-{
-	link_event(f, slot, EV_DRAINED);
-	f->now += 86400000;
-	hear_sums(slot, (struct msg_sums){ 2, .refused = true });
-	return sent(slot) != NULL;
-}
-
-EXCHANGE_TEST(answers_such_a_daemon_once_and_does_not_hold_up_its_writes)
-{
-	table_set_complete(table());
-	(void)add_many_files();
-	for (uint8_t marks = 0; marks < 2; marks++) {
-		struct msg_peer_request m = { number_id(marks), .values = true,
-					      .marks = marks };
-		uint8_t slot = request_as(f, &m);
-
-		assert_true(said_to(f, slot, MSG_SUMS, 0)->sums.complete);
-		hear_sums(slot, (struct msg_sums){ 1, .refused = true });
-		finish_answer(slot);
-		assert_int_equal(said_count(f, slot, MSG_SUMS), !marks);
-		assert_true(marks ||
-			    !said_to(f, slot, MSG_SUMS, 0)->sums.complete);
-		assert_int_equal(is_answered_again(slot), marks);
-	}
-	/* After a lost frame, it may wait for its answer before it gives one.
-	 */
-	frames[0]++;
-	answer(0, 2);
-	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
-	assert_non_null(sent(0));
-}
-
-EXCHANGE_TEST(answers_such_a_daemon_again_if_their_sums_have_crossed)
-{
-	struct msg_peer_request m = { number_id(0), .values = true,
-				      .ids = true };
-	struct message get_ids = { .type = MSG_GET_IDS, .ids = { 2 } };
-
-	table_set_complete(table());
-	(void)add_many_files();
-	assert_int_equal(request_as(f, &m), 0);
-	answer(0, 1);
-	for (uint64_t round = 1; round <= 2; round++) {
-		hear_sums(0, (struct msg_sums){
-				     round, .refused = true,
-				     .total = table_checksum(table()) });
-		assert_non_null(sent(0));
-		assert_int_equal(sent(0)->round, round);
-	}
-	hear(f, 0, &get_ids);
-	hear_sums(0, (struct msg_sums){ 3, .refused = true });
-	assert_int_equal(f->node->x->links[0].postponed.round, 3);
-}
-
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)
 {
 	link_daemon(0, NULL, false);
@@ -565,6 +390,8 @@ static void enter_pause(void)
 		hear_record(0, key, 1, LARGE);
 	assert_true(refuse_and_ask(1).again);
 	assert_false(refuse_and_ask(2).again);
+	while (f->node->x->links[0].answers != 0)
+		link_event(f, 0, EV_DRAINED);
 }
 
 EXCHANGE_TEST(sends_its_writes_while_it_waits_for_that_pause)

@@ -2,11 +2,11 @@
  * test writes. */
 #include "core/values/owned.h"
 
-#include "node_fixture.h"
 #include "owners.h"
+#include "value_neighbors.h"
 
-/* What a neighbor's Sums say. */
-enum { OLD = 0, SEALS = 1, COMPLETE = 2, BULK = 4 };
+/* What a neighbor's Sums say about its table. */
+enum completeness { INCOMPLETE, COMPLETE };
 
 static struct fixture *f;
 static uint64_t frames[LINK_SLOTS]; /* the last number that each has sent */
@@ -35,23 +35,16 @@ static struct value_table *table(void)
 	return node_values(f->node);
 }
 
-static struct value_outlook outlook(void)
-{
-	return node_value_outlook(f->node, &(struct value_setting){ 0 });
-}
-
 static bool is_doubted(const char *key)
 {
 	return doubts_contain(&table()->doubts, text_of(key));
 }
 
-static void hear_sums(uint8_t slot, uint64_t round, unsigned flags)
+static void hear_sums(uint8_t slot, uint64_t round, enum completeness state)
 {
-	hear(f, slot,
-	     &(struct message){ .type = MSG_SUMS,
-				.sums = { round, .seals = (flags & SEALS) != 0,
-					  .complete = (flags & COMPLETE) != 0,
-					  .bulk = (flags & BULK) != 0 } });
+	hear_daemon_sums(
+		f, slot,
+		(struct msg_sums){ round, .complete = state == COMPLETE });
 }
 
 static void hear_values(uint8_t slot, struct msg_values values)
@@ -68,21 +61,17 @@ static void answer(uint8_t slot)
 }
 
 /* Links a daemon with an empty table, which has not answered yet. */
-static void meet(uint8_t slot, unsigned flags)
+static void meet(uint8_t slot, enum completeness state)
 {
-	struct msg_peer_request m = { .id = number_id(slot),
-				      .neighbors = 8,
-				      .values = true,
-				      .ids = (flags & BULK) != 0 };
-
-	assert_int_equal(request_as(f, &m), slot);
+	accept_daemon(f, slot);
 	assert_true(said_to(f, slot, MSG_SUMS, 0)->sums.seals);
-	hear_sums(slot, 1, flags);
+	hear_sums(slot, 1, state);
+	list_no_ids(f, slot);
 }
 
-static void befriend(uint8_t slot, unsigned flags)
+static void befriend(uint8_t slot, enum completeness state)
 {
-	meet(slot, flags);
+	meet(slot, state);
 	answer(slot);
 }
 
@@ -97,26 +86,21 @@ static void hear_owned(uint8_t slot, const char *key, uint64_t version,
 	buf_free(&b);
 }
 
-/* Writes that many owned keys in one request. */
-static void put_owned(unsigned count)
+/* The records of one write have one version, and a large write is offered. */
+enum writes { ONE_WRITE, SMALL_WRITES };
+
+static void put_owned(unsigned count, enum writes how)
 {
 	for (unsigned i = 0; i < count; i++) {
+		uint64_t version = how == ONE_WRITE ? 1 : 1 + i;
 		char key[64];
 
 		(void)snprintf(key, sizeof key, OWNED "%u", i);
-		assert_int_equal(
-			merge_sealed(table(), key, 1, 100, TABLE_UNLIMITED),
-			ERR_OK);
+		assert_int_equal(merge_sealed(table(), key, version, 100,
+					      TABLE_UNLIMITED),
+				 ERR_OK);
 		table_find(table(), text_of(key))->local = true;
 	}
-	table()->written_sealed = table()->written = ++table()->serial;
-	step_kind(f, EV_VALUES);
-}
-
-static void put_ordinary(const char *key)
-{
-	assert_int_equal(merge_record(table(), key, 1, 1, TABLE_UNLIMITED),
-			 ERR_OK);
 	table()->written = ++table()->serial;
 	step_kind(f, EV_VALUES);
 }
@@ -164,32 +148,16 @@ static void fetch_all(uint8_t slot)
 
 /* --- records --- */
 
-OWNED_TEST(only_links_with_the_flag_get_seals)
+OWNED_TEST(changes_and_answers_carry_the_seals)
 {
-	befriend(0, SEALS);
-	befriend(1, SEALS);
-	befriend(2, OLD);
+	befriend(0, INCOMPLETE);
+	befriend(1, INCOMPLETE);
 	hear_owned(0, OWNED "a", 1, true);
 	assert_int_equal(sent(1).records, 1);
 	assert_int_equal(sent(1).seals, 1);
+	meet(2, INCOMPLETE);
 	assert_int_equal(sent(2).records, 1);
-	assert_int_equal(sent(2).seals, 0);
-	meet(3, OLD);
-	assert_int_equal(sent(3).records, 1);
-	assert_int_equal(sent(3).seals, 0);
-	meet(4, SEALS);
-	assert_int_equal(sent(4).records, 1);
-	assert_int_equal(sent(4).seals, 1);
-}
-
-OWNED_TEST(an_old_link_fetches_bulk_without_seals_and_without_a_window)
-{
-	befriend(0, BULK);
-	put_owned(2 * SEALS_MAX);
-	fetch_all(0);
-	assert_int_equal(sent(0).records, 2 * SEALS_MAX);
-	assert_int_equal(sent(0).seals, 0);
-	assert_null(said(f, MSG_LIVELINESS));
+	assert_int_equal(sent(2).seals, 1);
 }
 
 OWNED_TEST(each_owned_record_needs_its_own_verdict)
@@ -197,8 +165,8 @@ OWNED_TEST(each_owned_record_needs_its_own_verdict)
 	struct buf b = { 0 };
 	bool verified[] = { false, true, false };
 
-	befriend(0, OLD);
-	befriend(1, SEALS);
+	befriend(0, INCOMPLETE);
+	befriend(1, INCOMPLETE);
 	add_sealed(&b, OWNED "a", 1, 1);
 	add_record(&b, "ordinary", 1, 1);
 	add_sealed(&b, OWNED "b", 1, 1);
@@ -230,7 +198,7 @@ OWNED_TEST(a_refusal_neither_stops_acknowledgements_nor_the_signed_copy)
 
 OWNED_TEST(only_a_refused_record_that_would_win_raises_a_doubt)
 {
-	befriend(0, COMPLETE);
+	meet(0, COMPLETE);
 	hear_owned(0, OWNED "a", 5, true);
 	hear_owned(0, OWNED "a", 4, false);
 	hear_owned(0, OWNED "a", 5, false);
@@ -242,11 +210,11 @@ OWNED_TEST(only_a_refused_record_that_would_win_raises_a_doubt)
 	assert_true(is_doubted(OWNED "a"));
 }
 
-OWNED_TEST(the_answer_of_a_complete_neighbor_with_seals_ends_doubts)
+OWNED_TEST(the_answer_of_a_complete_neighbor_ends_doubts)
 {
-	befriend(0, COMPLETE);
+	meet(0, COMPLETE);
 	hear_owned(0, OWNED "a", 1, false);
-	meet(1, SEALS | COMPLETE);
+	meet(1, COMPLETE);
 	assert_true(is_doubted(OWNED "a"));
 	answer(1);
 	assert_false(is_doubted(OWNED "a"));
@@ -260,7 +228,7 @@ OWNED_TEST(the_answer_of_a_complete_neighbor_with_seals_ends_doubts)
 OWNED_TEST(an_answer_with_a_lost_frame_ends_no_doubt)
 {
 	doubts_add(&table()->doubts, text_of(OWNED "a"));
-	meet(0, SEALS | COMPLETE);
+	meet(0, COMPLETE);
 	frames[0]++;
 	answer(0);
 	assert_true(is_doubted(OWNED "a"));
@@ -271,8 +239,8 @@ OWNED_TEST(an_answer_with_a_lost_frame_ends_no_doubt)
 
 OWNED_TEST(an_incomplete_neighbor_is_asked_again_with_backoff)
 {
-	befriend(0, COMPLETE);
-	befriend(1, SEALS);
+	meet(0, INCOMPLETE);
+	befriend(1, INCOMPLETE);
 	hear_owned(0, OWNED "a", 1, false);
 	for (int64_t pause_ms = 1000; pause_ms <= 8000; pause_ms *= 2) {
 		int64_t asked_ms = f->now;
@@ -285,7 +253,7 @@ OWNED_TEST(an_incomplete_neighbor_is_asked_again_with_backoff)
 		assert_true(wait_said(f, MSG_SUMS, 2 * pause_ms));
 		assert_int_equal(f->now - asked_ms, pause_ms);
 	}
-	hear_sums(1, 2, SEALS | COMPLETE);
+	hear_sums(1, 2, COMPLETE);
 	assert_true(is_doubted(OWNED "a"));
 	answer(1);
 	assert_false(is_doubted(OWNED "a"));
@@ -295,38 +263,13 @@ OWNED_TEST(an_incomplete_neighbor_is_asked_again_with_backoff)
 OWNED_TEST(a_new_link_does_not_inherit_the_backoff)
 {
 	doubts_add(&table()->doubts, text_of(OWNED "a"));
-	befriend(0, SEALS);
+	befriend(0, INCOMPLETE);
 	for (int i = 0; i < 5; i++) {
 		answer(0);
 		assert_true(wait_said(f, MSG_SUMS, 20000));
 	}
-	befriend(1, SEALS);
+	befriend(1, INCOMPLETE);
 	assert_non_null(said_to(f, 1, MSG_SUMS, 0));
-}
-
-/* --- acknowledgements --- */
-
-OWNED_TEST(an_old_neighbor_acknowledges_only_ordinary_writes)
-{
-	uint64_t serial;
-
-	befriend(0, OLD);
-	put_owned(1);
-	put_ordinary("a");
-	serial = sent(0).serial;
-	hear_values(0, (struct msg_values){ .taken = serial });
-	assert_int_equal(outlook().taken, serial);
-	assert_int_equal(outlook().taken_sealed, 0);
-	meet(1, OLD);
-	assert_int_equal(sent(1).serial, 0);
-	meet(2, SEALS);
-	assert_int_equal(sent(2).serial, serial);
-	hear_values(2, (struct msg_values){ .taken = serial + 1 });
-	assert_int_equal(outlook().taken_sealed, 0);
-	hear_values(2, (struct msg_values){ .taken = serial });
-	assert_int_equal(outlook().taken_sealed, serial);
-	meet(3, SEALS);
-	assert_int_equal(sent(3).serial, 0);
 }
 
 /* --- the window of seals --- */
@@ -348,8 +291,8 @@ static size_t fill_window(void)
 
 OWNED_TEST(changes_wait_for_a_ping_after_each_window)
 {
-	befriend(0, SEALS);
-	put_owned(2 * SEALS_MAX + 1);
+	befriend(0, INCOMPLETE);
+	put_owned(2 * SEALS_MAX + 1, SMALL_WRITES);
 	assert_int_equal(fill_window(), SEALS_MAX);
 	reply_to_ping(0);
 	assert_int_equal(fill_window(), SEALS_MAX);
@@ -370,10 +313,10 @@ OWNED_TEST(the_window_follows_the_line)
 		{ SEALS_MAX - 28, 200 }
 	};
 
-	befriend(0, SEALS);
+	befriend(0, INCOMPLETE);
 	f->node->n.links[0].info.rtt_ms = 200;
 	f->node->n.links[0].uplink.least_ms = 200;
-	put_owned(1200);
+	put_owned(1200, SMALL_WRITES);
 	EACH_ROW (i, rounds) {
 		assert_int_equal(fill_window(), rounds[i][0]);
 		f->now += rounds[i][1];
@@ -383,9 +326,9 @@ OWNED_TEST(the_window_follows_the_line)
 
 OWNED_TEST(a_ping_that_precedes_the_seals_does_not_open_the_window)
 {
-	befriend(0, SEALS);
+	befriend(0, INCOMPLETE);
 	assert_true(wait_said(f, MSG_LIVELINESS, 600000));
-	put_owned(SEALS_MAX + 1);
+	put_owned(SEALS_MAX + 1, SMALL_WRITES);
 	assert_int_equal(sent(0).seals, SEALS_MAX);
 	link_event(f, 0, EV_DRAINED);
 	reply_to_ping(0);
@@ -398,8 +341,8 @@ OWNED_TEST(fetched_chunks_wait_for_a_ping_after_each_window)
 {
 	size_t left = 4 * SEALS_MAX;
 
-	befriend(0, SEALS | BULK);
-	put_owned((unsigned)left);
+	befriend(0, INCOMPLETE);
+	put_owned((unsigned)left, ONE_WRITE);
 	fetch_all(0);
 	while (sent(0).seals < left) {
 		size_t seals = fill_window();
@@ -418,7 +361,7 @@ OWNED_TEST(windows_of_a_relayed_table_postpone_completion)
 	bool verified[SEALS_MAX];
 
 	memset(verified, true, sizeof verified);
-	befriend(0, SEALS);
+	befriend(0, INCOMPLETE);
 	for (unsigned n = 0; n < 20 * SEALS_MAX;) {
 		struct buf b = { 0 };
 		char key[64];
