@@ -38,9 +38,8 @@ struct replica {
 	struct image linked[LINK_SLOTS]; /* the neighbor, when the link began */
 	uint64_t position;               /* in the table's changes */
 	uint64_t taken, written;         /* serials */
-	uint64_t taken_sealed, written_sealed;
-	uint64_t doubts_ended; /* how often */
-	int64_t skew_ms;       /* of its clock */
+	uint64_t doubts_ended;           /* how often */
+	int64_t skew_ms;                 /* of its clock */
 	int64_t started_ms;
 	uint32_t last_write;
 	unsigned disk; /* enum disk_state */
@@ -67,8 +66,7 @@ void values_copy(const struct sim *s, struct image *to,
 		 const struct image *from);
 /* Returns whether write a is write b, or wins against it. */
 bool values_covers(const struct sim *s, uint32_t a, uint32_t b);
-/* Returns whether the table covers a write, and keeps a seal if that has one.
- */
+/* Returns whether the table has that write, or one that wins against it. */
 bool values_keeps(const struct sim *s, const struct image *table,
 		  uint32_t number);
 struct record values_record(const struct write *w);

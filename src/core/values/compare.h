@@ -9,8 +9,7 @@
 
 #include "core/values/value_link.h"
 
-/* Describes our table in an outgoing Sums frame: by its total if the link
- * supports id lists, and otherwise by its bucket sums. */
+/* Describes our table in an outgoing Sums frame. */
 void compare_fill_sums(struct step *s, uint8_t slot, struct msg_sums *m);
 /* Begins to compare our table with the neighbor's, which `m` describes. */
 void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m);

@@ -3,7 +3,7 @@
 import client
 import pytest
 from net import SLOW
-from value_host import ValueHost, pair
+from value_host import ValueHost, pair, sums_frame
 
 KEYS, SIZE = 5000, 200
 TABLE = KEYS * SIZE * 4 // 3  # at least, in frames
@@ -72,11 +72,10 @@ def test_a_neighbor_that_stalls_after_asking_does_not_stall_a_new_daemon(net):
         fake = net.fake()
         link = fake._add(client.Link(fake, True, address=host.listen, timeout=10 * SLOW))
         request = client.message("Peer Request", neighbors=4, **fake.who)
-        link.send_bytes(client.frame({**request, "values": True, "ids": True}))
+        link.send_bytes(client.frame({**request, **client.LINK_OFFERS, **client.VALUE_OFFERS}))
         assert link.wait("Peer Reply", 10 * SLOW)["ids"] is True
         link.wait("Sums", 10 * SLOW)
-        link.send_bytes(client.frame({"type": "Sums", "round": 1, "complete": True}) +
-                        client.frame({"type": "Get Ids", "round": 1}))
+        link.send_bytes(sums_frame(complete=True) + client.frame({"type": "Get Ids", "round": 1}))
         link.wait("Ids End", 10 * SLOW)
         links.append(link)
     links[1].send_bytes(client.frame({"type": "Values", "number": 1, "round": 1}))

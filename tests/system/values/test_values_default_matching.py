@@ -1,11 +1,9 @@
 """--get --default and --delete --matching."""
 
 import json
-import re
 
 import pytest
 from machine_helpers import verdicts
-from net import PEER
 from value_host import ValueHost, base64_of, mock_daemon, pair, record, single
 
 
@@ -75,9 +73,3 @@ def test_usage_errors(net):
                              ("'a.>.b':", "--delete", "--matching", "a", "a.>.b"),
                              ("'a.>':", "--delete", "a.>")):
         host.fails(2, reason, *options)
-
-
-def test_released_abbreviations_keep_their_meaning(net):
-    net.set_up(1)
-    for short, full in ("--de", "--delete"), ("--ma", "--map"):
-        assert re.search(rf"{full} .*--values", net.run(PEER, short, "--values").stderr.decode())

@@ -1,11 +1,10 @@
-"""Only the owner of a key can change it. tests/compat has the tests with earlier releases."""
+"""Only the owner of a key can change it."""
 
 import errno
 import json
 import os
 import re
 
-import client
 import pytest
 from deadlines import run_into_deadline
 from local_host import KEY
@@ -19,6 +18,7 @@ from value_host import (
     pair,
     record,
     single,
+    sums_frame,
     value_link,
     values_frame,
 )
@@ -205,7 +205,7 @@ def test_doubts_are_saved_as_they_come_and_go(net):
     entrust(host)
     host.put({TEA: "3"})
     assert host.succeeds("get", TEA).stderr == b""
-    link.send_bytes(client.frame({"type": "Sums", "round": 1, "complete": True, "seals": True}))
+    link.send_bytes(sums_frame(complete=True))
     wait_until(lambda: not path.exists())
     link.close()
     host.wait_status(neighbors=0)
@@ -220,23 +220,3 @@ def test_many_keys_of_one_owner_do_not_hide_the_next_from_the_first_part(net):
     host.fails(1, refusal(f"{second.name}.tea"), "put", "--json",
                input=as_import({**values, f"{second.name}.tea": "3"}))
     assert host.status()["values"] == 0
-
-
-def test_an_owned_write_that_only_an_earlier_release_has_taken_is_offered_again(net):
-    def asked(link):
-        return wait_until(
-            lambda: [m["serial"] for m in link.seen("Values") if "serial" in m.fields],
-            what="the daemon asks for an acknowledgement")[-1]
-
-    def neighbor(**sums):
-        link = value_link(host)
-        link.send_bytes(client.frame({"type": "Sums", "round": 1, "complete": True, **sums}) +
-                        values_frame(round=1))
-        return link
-    host = single(net)
-    entrust(host)
-    old = neighbor()
-    host.put({TEA: "3"})
-    old.send_bytes(values_frame(record(b"last", b"1"), number=2, taken=asked(old)))
-    host.wait_values({TEA: "3", "last": "1"})
-    assert asked(neighbor(seals=True)) >= asked(old)

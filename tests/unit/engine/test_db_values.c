@@ -4,6 +4,7 @@
 #include "io/os/files.h"
 #include "owners.h"
 
+#include <sqlite3.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -75,25 +76,45 @@ static void save(struct value_changes c, struct bytes expected)
 		assert_memory_equal(rows.data, expected.at, expected.n);
 }
 
-TEST_WITH(a_row_keeps_its_seal_until_its_record_changes, setup, teardown)
+/* Adds the trigger that releases 0.11.0 to 0.16.0 stored with a sealed row. */
+static void add_keep_seal(void)
 {
-	struct buf b = { 0 }, later = { 0 };
-	struct bytes sealed, bare;
+	static const char sql[] =
+		"CREATE TRIGGER keep_seal AFTER UPDATE OF record "
+		"ON records WHEN length(old.record) = length(new.record) + 113 "
+		"AND substr(old.record, 1, length(new.record)) = new.record "
+		"BEGIN UPDATE records SET record = old.record, "
+		"checksum = old.checksum WHERE rowid = new.rowid; END";
+	sqlite3 *handle;
 
-	add_sealed(&b, OWNED "a", 1, 3);
-	add_record(&later, OWNED "a", 2, 3);
-	sealed = bytes_of(&b);
-	bare = first_record(sealed).encoded;
-	save((struct value_changes){ .records = sealed }, sealed);
-	/* An earlier release saves a mark of the hook like this. */
-	save((struct value_changes){ .records = bare,
-				     .handled = &(uint64_t){ 77 } },
-	     sealed);
-	assert_int_equal(handled, 77);
-	save((struct value_changes){ .records = bytes_of(&later) },
-	     bytes_of(&later));
-	buf_free(&b);
-	buf_free(&later);
+	assert_int_equal(sqlite3_open(db_path(db), &handle), SQLITE_OK);
+	db_free(db);
+	db = NULL;
+	assert_int_equal(sqlite3_exec(handle, sql, NULL, NULL, NULL),
+			 SQLITE_OK);
+	assert_int_equal(sqlite3_close(handle), SQLITE_OK);
+	reopen();
+}
+
+TEST_WITH(a_stored_trigger_keep_seal_undoes_no_write, setup, teardown)
+{
+	/* The second record is shorter by the size of a seal. */
+	static const size_t sizes[] = { 3 + SEAL_BYTES, 3, DELETED };
+
+	add_keep_seal();
+	EACH_ROW (i, sizes) {
+		uint64_t mark = 77 + i;
+		struct buf b = { 0 };
+		struct value_changes c = { 0 };
+
+		add_sealed(&b, OWNED "a", 1 + i, sizes[i]);
+		c.records = bytes_of(&b);
+		save(c, c.records);
+		c.handled = &mark;
+		save(c, c.records);
+		assert_int_equal(handled, mark);
+		buf_free(&b);
+	}
 }
 
 TEST_WITH(a_row_is_dropped_only_if_it_has_not_been_replaced, setup, teardown)

@@ -211,7 +211,10 @@ COMPARE_TEST(lists_only_the_buckets_that_differ_one_part_at_a_time)
 	for (uint32_t i = 0; table_at(table(), i) != NULL; i++)
 		expected += table_at(table(), i)->bucket == bucket;
 	accept_daemon(f, 0);
-	for (hear_get_ids(0);; link_event(f, 0, EV_DRAINED)) {
+	hear_get_ids(0);
+	assert_true(was_sent(0, MSG_GET_CELLS));
+	hear_ids(0, MSG_CELLS, 1, NULL, 0); /* so no cell counts as equal */
+	for (;; link_event(f, 0, EV_DRAINED)) {
 		if (was_sent(0, MSG_IDS))
 			listed += said_to(f, 0, MSG_IDS, 0)->ids.bytes.n;
 		if (++parts > 3 || was_sent(0, MSG_IDS_END))
@@ -450,12 +453,16 @@ COMPARE_TEST(an_answer_does_not_wait)
 
 COMPARE_TEST(a_backlog_goes_as_fast_as_the_link_drains)
 {
+	enum { SIZE = 4000 }; /* too small to be offered */
+	char key[16];
+
 	(void)exhaust_burst();
-	f->node->x->links[1].bulk = false;
-	for (char key[] = "a"; *key <= 'd'; ++*key)
-		assert_int_equal(merge_record(table(), key, 1, VALUE_MAX,
-					      TABLE_UNLIMITED),
-				 ERR_OK);
+	for (unsigned i = 1; i <= 4 * RECORDS_PART_BYTES / SIZE; i++) {
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(
+			merge_record(table(), key, i, SIZE, TABLE_UNLIMITED),
+			ERR_OK);
+	}
 	assert_true(says_within(MSG_VALUES, PACE_MS));
 	for (int part = 2; part <= 4; part++) {
 		link_event(f, 1, EV_DRAINED);

@@ -194,6 +194,25 @@ OWNED_TEST(a_refusal_neither_stops_acknowledgements_nor_the_signed_copy)
 	assert_int_equal(table()->live, 1);
 }
 
+/* Such a client never replies to Get Ids, so its round stays open. */
+OWNED_TEST(a_client_that_only_claims_values_harms_no_owned_key)
+{
+	struct msg_peer_request m = { .id = number_id(1), .values = true };
+
+	befriend(0, INCOMPLETE);
+	hear_owned(0, OWNED "a", 1, true);
+	assert_int_equal(request_as(f, &m), 1);
+	hear(f, 1, &(struct message){ .type = MSG_SUMS, .sums.round = 1 });
+	assert_non_null(said_to(f, 1, MSG_GET_IDS, 0));
+	hear_owned(1, OWNED "a", 2, false);
+	assert_int_equal(found_record(table(), OWNED "a").version, 1);
+	put_owned(1, ONE_WRITE);
+	assert_int_equal(sent(1).records, 0);
+	assert_int_equal(sent(0).seals, 1);
+	hear_values(0, (struct msg_values){ .taken = sent(0).serial });
+	assert_int_equal(f->node->x->taken, table()->written);
+}
+
 /* --- doubts --- */
 
 OWNED_TEST(only_a_refused_record_that_would_win_raises_a_doubt)

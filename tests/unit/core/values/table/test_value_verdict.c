@@ -260,37 +260,3 @@ TEST(a_doubt_does_not_hide_that_the_table_is_incomplete)
 	assert_int_equal(r.status, VALUE_UNKNOWN);
 	assert_contains(r.reason, "max_values");
 }
-
-TEST(an_owned_write_needs_a_neighbor_with_seals_or_the_disk)
-{
-	static const struct {
-		uint64_t taken_sealed;
-		enum disk_state disk;
-		enum write_verdict verdict;
-		bool sealed, synced, queued;
-	} rows[] = {
-		{ 4, DISK_WORKING, WRITE_ACKNOWLEDGED, false, false, false },
-		{ 5, DISK_WORKING, WRITE_ACKNOWLEDGED, true, false, false },
-		{ 4, DISK_WORKING, WRITE_NEEDS_SYNC, true, false, true },
-		{ 4, DISK_WORKING, WRITE_ACKNOWLEDGED, true, true, true },
-		{ 4, DISK_FAILING, WRITE_WAITS, true, false, false },
-		{ 4, DISK_NONE, WRITE_WAITS, true, false, false },
-		{ 5, DISK_NONE, WRITE_ACKNOWLEDGED, true, false, false },
-	};
-
-	EACH_ROW (i, rows) {
-		struct value_outlook o = { .company = VALUES_SHARED,
-					   .disk = rows[i].disk,
-					   .taken = 5,
-					   .taken_sealed =
-						   rows[i].taken_sealed };
-		struct pending_write w = { 5, VALUE_PATIENCE_MS, true,
-					   rows[i].synced,
-					   .sealed = rows[i].sealed };
-		struct value_result r = { VALUE_OK };
-
-		assert_int_equal(value_judge_write(&o, &w, &r),
-				 rows[i].verdict);
-		assert_int_equal(r.queued, rows[i].queued);
-	}
-}
