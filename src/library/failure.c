@@ -47,10 +47,11 @@ int failure_of(enum err e)
 
 int failure_of_start(enum err e, struct buf *why)
 {
-	/* ERR_REFUSED means that the local daemon cannot be used by this
-	 * program. */
+	/* ERR_REFUSED means that this program cannot use the local daemon,
+	 * which errno marks with ENOTSUP if the daemon is too old. */
+	int refusal = errno == ENOTSUP ? ENOTSUP : EACCES;
 	int number = e == ERR_CONFIG    ? EINVAL
-		     : e == ERR_REFUSED ? EACCES
+		     : e == ERR_REFUSED ? refusal
 					: -failure_of(e);
 
 	if (number != 0 && e != ERR_STOPPED && why->len > 0)

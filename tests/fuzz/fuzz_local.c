@@ -7,7 +7,7 @@
  *   {...   a frame with this body    r...  raw bytes
  *   e      end of the connection     b     writes block, or no longer
  *   x      writes fail               kN    at most N bytes at a time
- *   tN     time passes               s...  the status of a 0.2.0 daemon
+ *   tN     time passes
  *   l      a neighbor comes or goes  n...  it sends this control frame
  *   mRSN   it sends N + 1 messages   g     it is congested, or no longer
  *   cN     gateway: use client N     pN    client: publish
@@ -55,6 +55,14 @@ static void neighbor_publishes(struct tape *line)
 	batch_release(b);
 }
 
+/* A neighbor that offers no ages is a minimal client. */
+static void request_neighbor(bool ages)
+{
+	request_as(world.f, &(struct msg_peer_request){ .id = number_id(1),
+							.ages = ages,
+							.inquires = ages });
+}
+
 static void act_as_neighbor(unsigned action, struct tape *line)
 {
 	bool linked = world.f->shadow != 0;
@@ -65,9 +73,7 @@ static void act_as_neighbor(unsigned action, struct tape *line)
 		if (linked)
 			link_down(world.f, 0, DOWN_RESET);
 		else
-			request_as(world.f, &(struct msg_peer_request){
-						    .id = number_id(1),
-						    .ages = take(line, 2) });
+			request_neighbor(take(line, 2));
 	} else if (action == 'm' && linked) {
 		neighbor_publishes(line);
 	} else if (action == 'n' && linked &&
@@ -118,9 +124,6 @@ static void act(struct tape line)
 		add_bytes(action == '{' ? whole : line, action == '{');
 	} else if (action == 'k') {
 		world.piece = 1 + take(&line, 256);
-	} else if (action == 's') {
-		buf_reset(&world.status);
-		buf_add(&world.status, line.p, line.n);
 	} else if (action == 't') {
 		world.f->now += INT64_C(50) << take(&line, 12);
 		hear_all_links(world.f);
@@ -243,6 +246,7 @@ static bool attach(struct attach *a)
 	offer = attach_daemon(a, &why);
 	assert_int_equal(why.len == 0, offer == OFFER_FULL);
 	assert_int_equal(world.current->open, offer >= OFFER_PARTIAL);
+	assert_true(!a->too_old || offer == OFFER_UNFIT);
 	buf_free(&why);
 	world.current->accepted = offer >= OFFER_PARTIAL;
 	/* Raw bytes may bring the key id in pieces. */
@@ -373,7 +377,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	history_free(&world.member.history);
 	mutex_destroy(&world.member.publish_mu);
-	buf_free(&world.status);
 	fixture_free(world.f);
 	return 0;
 }

@@ -29,7 +29,6 @@ struct world {
 	bool calling; /* `current` waits to be accepted */
 	bool congested, foreign_daemon, key_unreadable;
 	int64_t changed_ms; /* when the neighbor came or left */
-	struct buf status;  /* the answer of a 0.2.0 daemon */
 	/* Sees each frame that is written. */
 	void (*check)(struct connection *c, const struct message *m);
 	void (*idle)(void);  /* runs while the code under test waits in poll */

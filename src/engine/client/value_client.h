@@ -23,7 +23,7 @@ void value_client_allow_read_only(struct value_client *c);
 void value_client_on_wait(struct value_client *c,
 			  void (*waiting)(const void *ctx), const void *ctx);
 /* Returns why the last call failed, where its status does not tell: EACCES if
- * its key is not readable, ENOTSUP if the daemon is too old for files, or 0. */
+ * its key is not readable, ENOTSUP if the daemon is too old, or 0. */
 int value_client_error(const struct value_client *c);
 
 /* Sends a request, and puts the encoded records of the answer into *out. The

@@ -381,7 +381,7 @@ def test_many_small_files(net, full):
 def test_a_relayed_writer(net):
     net.set_key("A" * 43 + "=")
     other = single(net)
-    writer = ValueHost(net, name="writer", peer__relay="yes").up()
+    writer = ValueHost(net, name="writer", store__use_relay="yes").up()
     File().put(writer).arrives(other)
     file = File().put(writer)
     other.down()
@@ -401,7 +401,7 @@ def test_a_relayed_writer(net):
 def test_a_relayed_writer_tries_a_second_taker_and_drops_it_if_it_is_no_faster(net):
     net.set_key("A" * 43 + "=")
     single(net, store__keep_files="none")
-    writer = ValueHost(net, name="writer", peer__relay="yes").up()
+    writer = ValueHost(net, name="writer", store__use_relay="yes").up()
     file = File(64 * PIECE).put(writer)
 
     def take(conn, length):

@@ -101,7 +101,7 @@ def test_a_failed_put_leaves_nothing(net):
     host.fails(1, "use upload", "put", "a", "--file", "large")
     host.fails(2, "only selects", "upload", "large", "--all")
     host.fails(2, "upload - NAME", "upload", "-")
-    host.fails(1, "no key matches upload", "--applied", "--all", "upload", "large")
+    host.fails(1, "no key matches upload", "applied", "--all", "upload", "large")
     begin_upload(host).kill()
     wait_until(lambda: not stored(host), T)
     process = begin_upload(host)
@@ -188,18 +188,19 @@ def test_progress_extends_the_wait_across_connections_and_an_old_daemon_is_named
     with listener:
         listener.settimeout(T)
         process = start(host, "get file~a --wait 5 2>said")
-        for files in True, False:
+        for current in True, False:
             with AcceptedConn(listener) as connection:
                 connection.recv()
-                connection.send_bytes(client.frame({**session.greeting.fields, "files": files}))
-                for _ in range(75 * files):
+                connection.send_bytes(client.frame({**session.greeting.fields,
+                                                    "versions": current}))
+                for _ in range(75 * current):
                     time.sleep(0.1)
                     connection.send_bytes(client.frame({
                         "type": "Value Reply", "status": "unconfirmed", "more": True,
                         "progress": True}))
     process.expect = 69
     assert process.wait(T) == 69
-    assert "too old for files" in (host.directory / "said").read_text()
+    assert "older than this program" in (host.directory / "said").read_text()
 
 
 def errno_of(call, *arguments):

@@ -58,8 +58,8 @@ def test_a_machine_alone_in_its_lan_keeps_its_batches(net):
 
 def test_a_relayed_writer_is_dialed_once_for_its_small_files(net):
     seed, = start_seeds(net)
-    server = machine(net, "server", ValueHost, peer__relay="no").up()
-    shop = machine(net, "shop", ValueHost, peer__relay="yes", store__files_rate="400K").up()
+    server = machine(net, "server", ValueHost, store__use_relay="no").up()
+    shop = machine(net, "shop", ValueHost, store__use_relay="yes", store__files_rate="400K").up()
 
     def most_connections():
         files, counts = [File(200_000) for _ in range(4)], []

@@ -65,7 +65,7 @@ def guest(host, stack, **follow):
 
 
 def reader(host, stack):
-    return guest(host, stack, receive=True)
+    return guest(host, stack, receive=True, age=0)
 
 
 def http_follower(host, stack):

@@ -38,7 +38,7 @@ def test_why_remembers_a_machine_after_many_visitors(net, seed):
     def visit(fake, **offers):
         link = fake._add(client.Link(fake, True, address=daemon.address))
         request = client.message("Peer Request", neighbors=0, urgent=True, **fake.who)
-        link.send_bytes(client.frame({**request, **offers}))
+        link.send_bytes(client.frame({**request, **client.LINK_OFFERS, **offers}))
         assert link.wait("Peer Reply", T)["verdict"] == "accepted"
         link.send("Bye", reason="shutdown")
         link.wait_end(T)

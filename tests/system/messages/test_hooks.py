@@ -51,7 +51,7 @@ def speak(net, peer):
 
 @pytest.mark.sanitize
 def test_every_event_runs_its_command_and_tells_it_what_happened(net):
-    net.start_seeds(1, gossip__hole_wait=ms(100), gossip__lost_after=ms(200),
+    net.start_seeds(1, gossip__lost_after=ms(200),
                     gossip__ask_after=ms(30), gossip__ask_max=ms(100), overlay__report_delay=0)
     script = net.directory / "note"
     script.write_text(NOTE)

@@ -168,7 +168,7 @@ def test_a_hook_that_was_recorded_but_not_started_runs_in_the_same_boot(net, reb
 
 
 def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
-    net.start_seeds(1, gossip__hole_wait="100ms", gossip__lost_after="200ms",
+    net.start_seeds(1, gossip__lost_after="200ms",
                     gossip__ask_after="30ms", gossip__ask_max="100ms")
     peer, fake = start(net, hooks__lost="sh hook", store__persist="no"), net.fake()
     run = {"origin": fake.address, "incarnation": fake.incarnation, "time": 1}

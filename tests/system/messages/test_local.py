@@ -128,7 +128,7 @@ def test_a_bad_client_is_closed_and_counted_and_its_whole_frames_count(net):
 
 def test_512_clients_are_served_and_the_next_joins_by_itself(net):
     daemon, far = start(net)
-    readers = [Raw(net, daemon, receive=True) for _ in range(512)]
+    readers = [Raw(net, daemon, receive=True, age=0) for _ in range(512)]
     send(net, "to all")
     for reader in readers:
         message = next(m for m in iter(reader.hear, None) if m["type"] == "Message")

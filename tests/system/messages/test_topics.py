@@ -106,7 +106,7 @@ def test_a_changed_or_removed_topic_of_a_signed_message_is_refused(net, seed):
 def test_ordered_waits_for_earlier_messages_until_they_are_lost(net, seed, clients):
     options = ["--receive", "--ordered", "--json"]
     member = net.peer(*(options if clients == "no" else []), wait=True,
-                      settings={"gossip.lost_after": "100ms", "gossip.hole_wait": "100ms",
+                      settings={"gossip.lost_after": "100ms",
                                 "gossip.ask_after": "30ms"})
     reader = member if clients == "no" else net.start([PEER, *options], "reader")
     fake = net.fake()

@@ -43,7 +43,7 @@ def test_a_client_without_the_key_sees_absent_machines(net):
 @pytest.mark.parametrize("relay", ["no", "yes"])
 def test_self_is_the_daemon_as_others_see_it(net, seedpeer, monkeypatch, relay):
     seed, = start_seeds(net)
-    host = machine(net, "a", peer__tags="role=web", peer__relay=relay).up()
+    host = machine(net, "a", peer__tags="role=web", store__use_relay=relay).up()
     listed = wait_until(lambda: host.ask("members"), 30, "the seed lists it")
     monkeypatch.chdir(host.directory)
     with seedpeer.Peer({"wait": 60}) as peer:
