@@ -30,13 +30,13 @@ def piece(run, post, data, offset=0, name="reports", **how):
     return b"\2" + batch(run, 0, post, name=name, **how)[1:] + struct.pack(">Q", offset) + data
 
 
-def offer(host, data, within_ms=60000):
+def offer(host, data):
     """Sends a batch, and returns the connection for answer()."""
     conn = client.Conn(host.listen, timeout=60)
-    conn.send_bytes(client.frame({"type": "Liveliness", "nonce": 1, "queries": True}))
+    conn.send_bytes(
+        client.frame({"type": "Liveliness", "nonce": 1, "queries": True, "posts": True}))
     conn.recv()
-    conn.send_bytes(client.frame({"type": "Query", "name": "ping", "within_ms": within_ms,
-                                  "data": base64.b64encode(data).decode(), "posts": True}))
+    conn.send_bytes(client.frame(data))
     return conn
 
 
@@ -44,10 +44,10 @@ def answer(conn):
     """Returns the mark as (run, seq), or "VERDICT: REASON". If the collector lacks a part of a
     file, the number of those bytes follows the mark."""
     with conn:
-        got = conn.recv().fields
-    if got["verdict"] != "ok":
-        return f"{got['verdict']}: {base64.b64decode(got.get('stderr', '')).decode()}"
-    data = base64.b64decode(got["data"])
+        while (data := conn.recv_bytes()[2]).startswith(b"{"):
+            got = client.decode(data)
+            if got["type"] != "Ping":
+                return f"{got['verdict']}: {base64.b64decode(got.get('stderr', '')).decode()}"
     version, seq, run, check = struct.unpack(">BQQ7s", data[:24])
     assert (version, check) == (1, post_id(run, seq)[:7])
     return (run, seq, *struct.unpack(">Q", data[24:])) if data[24:] else (run, seq)
@@ -55,6 +55,20 @@ def answer(conn):
 
 def deliver(host, *what, **how):
     return answer(offer(host, batch(*what, **how)))
+
+
+def wake_waiting_batches(host):
+    """Makes the batches in line read the clock. The host needs the handler post/other."""
+    assert deliver(host, 99, 0, name="other") == (99, 0)
+
+
+def miss_turn(host, data, skip):
+    """Returns the answer to a batch that waits in vain. skip(seconds) moves the host's clock."""
+    conn = offer(host, data)
+    assert conn.recv()["type"] == "Ping"  # the batch is in line
+    skip(31)
+    wake_waiting_batches(host)
+    return answer(conn)
 
 
 def collected(host, field="data"):
