@@ -51,8 +51,8 @@ def speak(net, peer):
 
 @pytest.mark.sanitize
 def test_every_event_runs_its_command_and_tells_it_what_happened(net):
-    net.start_seeds(1, gossip__lost_after=ms(200),
-                    gossip__ask_after=ms(30), gossip__ask_max=ms(100), overlay__report_delay=0)
+    net.start_seeds(1, gossip__lost_after=ms(200), gossip__ask_after=ms(30),
+                    gossip__ask_max=ms(100), overlay__report_delay=0)
     script = net.directory / "note"
     script.write_text(NOTE)
     script.chmod(0o755)
@@ -80,6 +80,7 @@ def test_every_event_runs_its_command_and_tells_it_what_happened(net):
                     "TIME_MS": str(message["time"])}
     fake.seq = 3  # 2 and 3 never come
     link.send_bytes(client.frame(fake.next_message("after a hole")))
+    link.send("Have", ranges=[[fake.address, fake.incarnation, 1, 4]])
     asked = link.wait("getData", T, lambda got: got.fields.get("ranges"))
     link.send("Not Found", ranges=asked["ranges"])
     about, body = wait_until(lambda: notes(net, "lost"))[0]

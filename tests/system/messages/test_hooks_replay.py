@@ -168,14 +168,15 @@ def test_a_hook_that_was_recorded_but_not_started_runs_in_the_same_boot(net, reb
 
 
 def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
-    net.start_seeds(1, gossip__lost_after="200ms",
-                    gossip__ask_after="30ms", gossip__ask_max="100ms")
+    net.start_seeds(1, gossip__lost_after="200ms", gossip__ask_after="30ms",
+                    gossip__ask_max="100ms")
     peer, fake = start(net, hooks__lost="sh hook", store__persist="no"), net.fake()
     run = {"origin": fake.address, "incarnation": fake.incarnation, "time": 1}
     link = fake.link(peer.address, 20 * SLOW)
     link.send("Message", **run, seq=1, data="a")
     expect(net, "a")
     link.send("Message", **run, seq=3, data="c")
+    link.send("Have", ranges=[[fake.address, fake.incarnation, 1, 3]])
     asked = link.wait("getData", 20 * SLOW, lambda got: got.fields.get("ranges"))
     link.send("Not Found", ranges=asked["ranges"])
     expect(net, "a c lost:")

@@ -15,8 +15,7 @@ from net import PEER, holds, ms, passed, wait_until
 
 def receiver(net, *options, name="me", settings=None, **how):
     """Its state directory is `name`; all that it prints is JSON."""
-    settings = {"peer.state_dir": str(net.directory / name),
-                **(settings or {})}
+    settings = {"peer.state_dir": str(net.directory / name), **(settings or {})}
     return net.peer("-l", f"{net.host}:0", "--receive", "--json", "--since-last", *options,
                     settings=settings, **how)
 

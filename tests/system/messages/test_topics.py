@@ -106,14 +106,14 @@ def test_a_changed_or_removed_topic_of_a_signed_message_is_refused(net, seed):
 def test_ordered_waits_for_earlier_messages_until_they_are_lost(net, seed, clients):
     options = ["--receive", "--ordered", "--json"]
     member = net.peer(*(options if clients == "no" else []), wait=True,
-                      settings={"gossip.lost_after": "100ms",
-                                "gossip.ask_after": "30ms"})
+                      settings={"gossip.lost_after": "100ms", "gossip.ask_after": "30ms"})
     reader = member if clients == "no" else net.start([PEER, *options], "reader")
     fake = net.fake()
     link = fake.link(member.address, T)
     fake.mute = True  # no loss is reported before every neighbor has answered a ping
     said = {seq: client.frame(fake.next_message(str(seq))) for seq in range(1, 7)}
     link.send_bytes(said[3] + said[1] + said[6] + said[2] + said[5])
+    link.send("Have", ranges=[[fake.address, fake.incarnation, 1, 6]])
     link.wait("getData", T)
     wait_until(lambda: [data for _, data in heard(reader)] == ["1", "2", "3"])
     fake.mute = False

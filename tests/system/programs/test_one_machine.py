@@ -252,7 +252,7 @@ class ScriptedOffice(client.FakePeer):
         if got.type == "Liveliness":
             reply = client.message("Liveliness Reply", nonce=got["nonce"], neighbors=0, **self.who)
             offer = {"unique": True, "about": "office"} if self.unique else {}
-            link.send_bytes(client.frame({**reply, "queries": True, **offer}))
+            link.send_bytes(client.frame({**reply, "queries": True, "long_queries": True, **offer}))
         elif got.type == "Look":
             link.send("View", time=0, count=0, peers=[], **self.who)
         elif got.type != "Query":
