@@ -196,7 +196,7 @@ def test_a_record_that_loses_is_not_verified(net):
 
 def test_doubts_are_saved_as_they_come_and_go(net):
     def refuse(number, key, *saved):
-        link.send_bytes(values_frame(record(key.encode()), number=number, round=1))
+        link.send_bytes(values_frame(record(key.encode()), number=number))
         wait_until(lambda: path.exists() and path.read_text().split() == list(saved))
     host, _ = cut_off(net)
     path, link = host.journal.with_name("values.unknown"), value_link(host)
@@ -205,7 +205,7 @@ def test_doubts_are_saved_as_they_come_and_go(net):
     entrust(host)
     host.put({TEA: "3"})
     assert host.succeeds("get", TEA).stderr == b""
-    link.send_bytes(sums_frame(complete=True))
+    link.send_bytes(sums_frame(complete=True) + values_frame(number=3, round=1))
     wait_until(lambda: not path.exists())
     link.close()
     host.wait_status(neighbors=0)
