@@ -33,3 +33,22 @@ TEST(a_doctor_on_loopback_defers_to_the_daemon)
 				 rows[i].defers);
 	}
 }
+
+TEST(releases_before_0_12_0_are_too_old_to_link)
+{
+	static const struct {
+		const char *version;
+		bool is_too_old;
+	} rows[] = {
+		{ "0.2.0", true },   { "0.9.0", true },
+		{ "0.11.0", true },  { "0.11.12", true },
+		{ "0.12.0", false }, { "0.12.1", false },
+		{ "0.16.0", false }, { "0.100.0", false },
+		{ "1.0.0", false },  { "", false },
+		{ "-1", false },     { "client.py", false },
+	};
+
+	EACH_ROW (i, rows)
+		assert_int_equal(doctor_is_too_old_to_link(rows[i].version),
+				 rows[i].is_too_old);
+}
