@@ -19,7 +19,6 @@ WRAP(receipt_poll_member);
 /* The events of this thread's current receipt_poll_member. */
 static _Thread_local struct events {
 	bool port_may_be_open, last_dial_failed;
-	bool pinged;   /* The member was too old, and got a query instead. */
 	bool hook_ran; /* A hook has applied new data for some key. */
 	bool has_view;
 	uint64_t previous, failed, waiting; /* copied from the last View */
@@ -37,8 +36,8 @@ enum err __wrap_call_open(struct caller *c, struct waker *w,
 	INVARIANT(c->request->keeps_call);
 	if (k != NULL) {
 		INVARIANT(k->usable && !k->stale && !k->declined);
-		INVARIANT(k->talk.posts ==
-			  (c->request->posts && k->offer.posts));
+		INVARIANT(k->talk.posts == (c->request->kind == REQUEST_POSTS &&
+					    k->offer.posts));
 	}
 	return e;
 }
@@ -81,11 +80,11 @@ void __wrap_call_query_on_connection(const struct caller *c,
 	if (r->outcome == OUTCOME_OK)
 		INVARIANT(k->usable && !k->talk.fixed_deadlines);
 	if (r->outcome == OUTCOME_DISCONNECTED ||
+	    r->outcome == OUTCOME_UNSUPPORTED ||
 	    (r->outcome == OUTCOME_REFUSED && r->claim == NAME_UNPROVEN))
 		INVARIANT(!k->usable);
 	/* Only `expired` permits repeating a query that was sent. */
-	if (r->outcome != OUTCOME_UNSUPPORTED)
-		INVARIANT(k->declined == (r->outcome == OUTCOME_EXPIRED));
+	INVARIANT(k->declined == (r->outcome == OUTCOME_EXPIRED));
 	if (r->outcome == OUTCOME_EXPIRED || r->output.len > QUERY_DATA_MAX / 2)
 		INVARIANT(k->stale);
 }
@@ -93,10 +92,8 @@ void __wrap_call_query_on_connection(const struct caller *c,
 void __wrap_call_query_member(struct caller *c, struct waker *w,
 			      struct member_result *r)
 {
-	seen.pinged = true;
 	__real_call_query_member(c, w, r);
-	if (c->request->name != NULL)
-		check_answer(c->request, r);
+	check_answer(c->request, r);
 }
 
 enum err __wrap_call_dial(struct caller *c, struct waker *w, bool direct,
@@ -157,7 +154,8 @@ static void check_counts(const struct caller *c, const struct member_result *r)
 		INVARIANT(r->passed == keys);
 	if (keys > 0 && r->outcome == OUTCOME_FAILED)
 		INVARIANT(r->failed >= 1 && r->failed <= keys);
-	if (keys + messages > 0 && !c->states && r->outcome == OUTCOME_OK)
+	if (keys + messages > 0 && !request_asks_states(c->request) &&
+	    r->outcome == OUTCOME_OK)
 		INVARIANT(r->fetched.mark == keys + messages + 1 &&
 			  r->fetched.held > 0);
 	if (q->stamps.n + q->range_count == 0 && r->outcome < OUTCOME_SKIPPED)
@@ -178,7 +176,7 @@ static void check_receipt(const struct caller *c, const struct member_result *r)
 		 r->outcome >= OUTCOME_UNREACHABLE)
 		INVARIANT(!r->settled);
 	INVARIANT(r->answered || r->outcome >= OUTCOME_SKIPPED);
-	if (r->outcome == OUTCOME_SKIPPED && c->states)
+	if (r->outcome == OUTCOME_SKIPPED && request_asks_states(c->request))
 		INVARIANT(r->no_daemon);
 	INVARIANT(r->closed == !seen.port_may_be_open);
 	INVARIANT(!seen.has_view || r->previous == seen.previous);
@@ -207,9 +205,5 @@ void __wrap_receipt_poll_member(struct caller *c, struct waker *w,
 				.last_dial_failed = p->unreached };
 	__real_receipt_poll_member(c, w, p, until_ms, r);
 	INVARIANT(p->unreached == seen.last_dial_failed);
-	if (!seen.pinged)
-		check_receipt(c, r);
-	else
-		INVARIANT(r->settled ==
-			  (r->no_daemon || r->outcome == OUTCOME_UNSUPPORTED));
+	check_receipt(c, r);
 }

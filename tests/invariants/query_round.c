@@ -27,13 +27,16 @@ enum err __wrap_round_run(const struct request *q,
 			  const struct round_options *o, struct buf *lines,
 			  struct buf *summary)
 {
-	/* A request is a query, or is about messages, or is about writes. */
-	INVARIANT((q->name != NULL) + (q->range_count > 0) +
-			  (q->stamps.n > 0) <=
-		  1);
-	if (q->posts)
-		INVARIANT(q->name != NULL &&
-			  strcmp(q->name, CONFIG_QUERY_PING) == 0);
+	/* A request has the subject of its kind, and no other. */
+	INVARIANT((q->name != NULL) == request_is_query(q));
+	INVARIANT((q->range_count > 0) == (q->kind == REQUEST_MESSAGES));
+	if (q->kind == REQUEST_WRITES || q->kind == REQUEST_FILES)
+		INVARIANT(q->stamps.n > 0 &&
+			  q->kind == request_kind_to_confirm(q->stamps));
+	else
+		INVARIANT(q->stamps.n == 0 || q->kind == REQUEST_APPLIED);
+	if (q->kind == REQUEST_POSTS)
+		INVARIANT(strcmp(q->name, CONFIG_QUERY_PING) == 0);
 	INVARIANT(q->result_table || !request_wants_receipts(q));
 	/* A round asks no member to keep a connection, because it closes all
 	 * that it opens. It gets at most one member list from its caller. */
@@ -75,7 +78,7 @@ bool __wrap_namesake_hides_machine(struct query_round *r,
 		  (!t->machine && request_wants_receipts(q)));
 	if (result->outcome == OUTCOME_UNREACHABLE)
 		INVARIANT(t->dial_status.unreached);
-	if (q->lists && q->call == NULL) {
+	if (request_only_lists(q) && q->call == NULL) {
 		INVARIANT(result->settled ==
 			  (result->outcome == OUTCOME_SKIPPED));
 		INVARIANT(result->settled == result->no_daemon);
@@ -144,7 +147,7 @@ static void check_times(const struct query_round *r)
 		INVARIANT(q->keeps_list == (r->list_ms == 0));
 	if (!q->for_program && r->list_ms > 0)
 		INVARIANT(q->deadline_ms > recount.original->deadline_ms);
-	if (r->caller.states && q->repeat_until_ms != 0)
+	if (request_asks_states(q) && q->repeat_until_ms != 0)
 		INVARIANT(q->repeat_until_ms >= r->caller.waiting_ms);
 }
 

@@ -29,7 +29,7 @@ bool census_for_one_machine(struct snapshot *out, const struct request *q,
 	struct snapshot_options narrow = *how;
 	struct member_record known;
 
-	if (q->name == NULL || q->all || *q->selection.names == '\0' ||
+	if (!request_is_query(q) || q->all || *q->selection.names == '\0' ||
 	    !machine_find(machines, q->selection.names, &known) ||
 	    !selection_matches_member(q->selection, &known))
 		return false;

@@ -180,7 +180,7 @@ def test_a_backlog_continues_quietly_after_a_reset_or_a_partial_mark(backlog):
 @pytest.mark.sanitize
 @pytest.mark.parametrize("answer, trouble", [
     ({"type": "Answer", "verdict": "failed", "stderr": base64.b64encode(b"why").decode()}, "why"),
-    (b"\1a short mark", "too old")])
+    (b"\1a short mark", "its answer is malformed")])
 def test_the_last_answer_before_a_reset_gives_the_reason(backlog, answer, trouble):
     shop, office = backlog
     conn = office.accept()

@@ -9,7 +9,8 @@ import time
 import pytest
 from machine_helpers import as_input, gather, machine
 from net import PEER, wait_until
-from post_batches import OLDEST, answer, batch, collected, deliver, offer, post_id
+from post_batches import (OLDEST, answer, batch, collected, deliver, miss_turn, offer, post_id,
+                          wake_waiting_batches)
 from shifted_clock import ShiftedClock
 from sinks import Recorder, rejected, retry_rejected, serving
 
@@ -42,6 +43,7 @@ ONE_BY_ONE = """while IFS='"' read -r _ _ _ id rest; do
     echo seedpeer-stored "$id"
 done
 """
+OTHER = {"queries__post/other": "true"}
 QUEUE = "posts,readings,@rejected:9d41c7e05b36a8f2,queue.db"
 
 
@@ -209,14 +211,14 @@ def test_a_turn_is_as_long_as_the_run_for_a_slow_sender(net):
 
 
 def test_a_search_that_gets_no_further_turn_is_answered_with_the_mark(net):
-    host = collector(net, GATED + CHOOSY)
+    host = collector(net, GATED + CHOOSY, **OTHER)
     shift = shifted_clock(net, host)
     search = begin_search(host.up(), b"gate2")
     with line_up(host, batch(1, 1, b"gate2")):
         open_gate(host, 1)
         await_gate(host, 2)
         shift(31)
-        answer(offer(host, batch(3, 0), within_ms=2000))  # this wakes the batches in line
+        wake_waiting_batches(host)
         assert answer(search) == (1, 1)
         open_gate(host, 2)
 
@@ -291,11 +293,11 @@ def test_a_hang_after_progress_makes_the_other_posts_of_its_batch_rest(net):
     script = f"echo seedpeer-stored {post_id(1, 1).hex()}; [ ! -e hanging ] || exit 0; "
     # The first output overfills the pipe, so the timeout has begun before `hanging` exists.
     script += "head -c 70000 /dev/zero; touch hanging; while echo; do sleep 0.02; done"
-    host = collector(net, script)
+    host = collector(net, script, **OTHER)
     shift = shifted_clock(net, host)
     with offer(host.up(), batch(1, 0, b"a", b"b")) as first:
         wait_until((host.directory / "hanging").exists)
-        wait_until(lambda: answer(offer(host, batch(2, 0, b"c"), 300)).startswith("busy"))
+        assert miss_turn(host, batch(2, 0, b"c"), shift) == "busy: "
         shift(301)
         assert answer(first) == (1, 1)
     assert "other senders go first" in deliver(host, 1, 1, b"b")

@@ -33,7 +33,8 @@ class FlakyAnswerer(client.FakePeer):
     def __init__(self, net, name):
         super().__init__(net.host)
         self.verdict = "busy"
-        self.offer = {"queries": True, "unique": True, "about": name, **self.who}
+        self.offer = {"queries": True, "long_queries": True, "unique": True, "about": name,
+                      **self.who}
         self.mishap = None
         self.runs = []  # the connection of each
         net.fakes.append(self)
@@ -183,7 +184,7 @@ def test_a_program_that_gives_no_whole_answer_gets_the_query_once(net):
 def test_a_member_that_is_too_old_or_has_restarted_is_sent_no_query(scene):
     till, office, _ = scene
     offer = office.offer
-    for change, result in [({"queries": False}, "unsupported"),
+    for change, result in [({"long_queries": False}, "unsupported"),
                            ({"incarnation": office.incarnation + 1}, "restarted")]:
         office.offer = {**offer, **change}
         assert (till.command(SEVERAL), till.library(SEVERAL)) == (result, result)

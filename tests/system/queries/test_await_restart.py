@@ -65,18 +65,16 @@ class Listener(client.FakePeer):
         if got["type"] == "Liveliness":
             link.send_bytes(client.frame({"type": "Liveliness Reply", "nonce": got["nonce"],
                                           **self.who, "neighbors": 0, "queries": True,
-                                          "long_queries": self.is_new}))
+                                          "long_queries": True}))
         elif got["type"] == "Query":
             self.minutes = round(got["within_ms"] / 60000)
             link.send_bytes(client.frame({"type": "Answer", "verdict": "timeout"}))
 
 
-@pytest.mark.parametrize("is_new, minutes", [(True, 180), (False, 5)])
-def test_a_query_has_its_whole_wait_or_says_why_not(net, is_new, minutes):
+def test_a_query_has_its_whole_wait(net):
     net.set_up(1)
     net.seed(0)
     with Listener(net.host) as member:
-        member.is_new = is_new
         member.register(net.seeds[0])
-        done = net.run(PEER, "--query", "q", "--wait", "3h")
-        assert (member.minutes, b"after 5 minutes" in done.stdout) == (minutes, not is_new)
+        net.run(PEER, "--query", "q", "--wait", "3h")
+        assert member.minutes == 180

@@ -19,7 +19,7 @@ def receiver(net, has, replaced=()):
     def dispatch(link, got):
         if got.type == "Liveliness":
             send(link, "Liveliness Reply", nonce=got["nonce"], neighbors=0, queries=True,
-                 **fake.who)
+                 long_queries=True, **fake.who)
         if got.type != "Look":
             return
         keys = [got["key"], *got.fields.get("keys", "").split()]

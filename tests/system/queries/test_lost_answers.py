@@ -29,7 +29,7 @@ def member(net, answer):
     def dispatch(link, got):
         if got.type == "Liveliness":
             send(link, "Liveliness Reply", nonce=got["nonce"], neighbors=0, queries=True,
-                 **fake.who)
+                 long_queries=True, **fake.who)
         elif got.type in ("Query", "Look"):
             answer(link)
 

@@ -9,8 +9,6 @@
 #define LATE (DEADLINE + TALK_FAR_MS)
 #define NEVER 0
 
-static const struct range message = { .first = 1, .last = 1 };
-
 TEST(a_dial_ends_when_its_result_can_no_longer_be_used)
 {
 	static const struct {
@@ -18,31 +16,27 @@ TEST(a_dial_ends_when_its_result_can_no_longer_be_used)
 		struct request request;
 		int64_t limit_ms;
 	} rows[] = {
-		{ "a query", { .name = "ping" }, DEADLINE },
+		{ "a query", { .kind = REQUEST_QUERY }, DEADLINE },
 		{ "the second dial of --machine",
-		  { .name = "ping", .dialed = true },
+		  { .kind = REQUEST_QUERY, .dialed = true },
 		  DEADLINE },
 		{ "the first one, whose deadline a census may extend",
-		  { .name = "ping", .keeps_call = true },
+		  { .kind = REQUEST_QUERY, .keeps_call = true },
 		  NEVER },
 		{ "a program's call",
-		  { .name = "ping", .for_program = true },
+		  { .kind = REQUEST_QUERY, .for_program = true },
 		  NEVER },
 		{ "a program's call to all machines",
-		  { .name = "ping", .for_program = true, .all = true },
+		  { .kind = REQUEST_QUERY, .for_program = true, .all = true },
 		  NEVER },
-		{ "posts", { .name = "ping", .posts = true }, NEVER },
-		{ "a receipt", { .ranges = &message, .range_count = 1 }, LATE },
+		{ "posts", { .kind = REQUEST_POSTS }, NEVER },
+		{ "a receipt", { .kind = REQUEST_MESSAGES }, LATE },
 		{ "applied with keys",
-		  { .applied = true, .stamps = { .n = 1 } },
+		  { .kind = REQUEST_APPLIED, .stamps = { .n = 1 } },
 		  LATE },
-		{ "applied without keys", { .applied = true }, NEVER },
-		{ "the list before a write",
-		  { .applied = true, .lists = true },
-		  LATE },
-		{ "the plan of --batch",
-		  { .name = "ping", .lists = true },
-		  LATE },
+		{ "applied without keys", { .kind = REQUEST_APPLIED }, NEVER },
+		{ "the list before a write", { .kind = REQUEST_LIST }, LATE },
+		{ "the plan of --batch", { .kind = REQUEST_PLAN }, LATE },
 	};
 
 	EACH_NAMED_ROW (i, rows) {
@@ -55,8 +49,8 @@ TEST(a_dial_ends_when_its_result_can_no_longer_be_used)
 
 TEST(members_wait_a_second_for_a_probe_or_a_quarter_of_their_time)
 {
-	const struct request query = { .name = "ping" };
-	const struct request list_before_write = { .lists = true };
+	const struct request query = { .kind = REQUEST_QUERY };
+	const struct request list_before_write = { .kind = REQUEST_LIST };
 
 	assert_int_equal(request_probe_overtime_ms(&query, 70000), 1000);
 	assert_int_equal(request_probe_overtime_ms(&query, 2000), 500);
@@ -69,7 +63,7 @@ TEST(members_wait_a_second_for_a_probe_or_a_quarter_of_their_time)
 
 TEST(the_plan_of_batches_waits_for_a_probe_at_least_15_seconds)
 {
-	const struct request plan = { .name = "ping", .lists = true };
+	const struct request plan = { .kind = REQUEST_PLAN };
 
 	assert_int_equal(request_probe_overtime_ms(&plan, 2000), 15000);
 	assert_int_equal(request_probe_overtime_ms(&plan, 70000), 70000);
@@ -114,10 +108,11 @@ TEST(a_probe_that_is_cut_short_is_no_verdict)
 	const struct member_record absent = { .state = MEMBER_ABSENT };
 	const struct member_record open = { .state = MEMBER_ABSENT,
 					    .unverified = true };
-	const struct request query = { .name = "ping" };
-	const struct request check = { .applied = true };
-	const struct request plan = { .name = "ping", .lists = true };
-	const struct request waiting = { .repeat_until_ms = DEADLINE };
+	const struct request query = { .kind = REQUEST_QUERY };
+	const struct request check = { .kind = REQUEST_APPLIED };
+	const struct request plan = { .kind = REQUEST_PLAN };
+	const struct request waiting = { .kind = REQUEST_WRITES,
+					 .repeat_until_ms = DEADLINE };
 
 	assert_true(request_seeks(&query, &open));
 	assert_true(request_seeks(&check, &open));
@@ -147,10 +142,9 @@ TEST(a_probe_that_is_cut_short_does_not_blame_the_port)
 
 TEST(a_round_that_is_held_up_goes_on_asking_for_receipts)
 {
-	const struct request receipts = { .ranges = &message,
-					  .range_count = 1,
+	const struct request receipts = { .kind = REQUEST_MESSAGES,
 					  .deadline_ms = DEADLINE };
-	const struct request states = { .applied = true,
+	const struct request states = { .kind = REQUEST_APPLIED,
 					.deadline_ms = DEADLINE };
 
 	assert_int_equal(request_retry_end_ms(&receipts, 2000, true), DEADLINE);

@@ -7,7 +7,7 @@
 #define HAS DAEMON, .has_value = true
 #define OTHER_DATA .says_winner = true, .winner = { { 1 } }
 
-enum question { KEY, SELECTED_KEY, KEY_WITHOUT_DIGEST, ALL_KEYS };
+enum question { KEY, SELECTED_KEY, ALL_KEYS };
 
 static const struct row {
 	enum question question;
@@ -41,10 +41,6 @@ static const struct row {
 	{ KEY,
 	  { HAS, .hook = APPLY_APPLIED, .says_winner = true },
 	  OUTCOME_APPLIED,
-	  false },
-	{ KEY_WITHOUT_DIGEST,
-	  { HAS, .hook = APPLY_APPLIED, .says_winner = true },
-	  OUTCOME_REPLACED,
 	  false },
 	{ KEY, { .has_value = true }, OUTCOME_UNSUPPORTED, false },
 	{ KEY,
@@ -83,8 +79,6 @@ TEST(each_view_has_its_outcome)
 		struct record stamp = { .data = { hashes, sizeof hashes } };
 		struct judgement j;
 
-		if (r->question == KEY_WITHOUT_DIGEST)
-			stamp.data.n = HASH_BYTES;
 		j = outcome_for_applied(&r->view,
 					r->question == ALL_KEYS ? NULL : &stamp,
 					&listed, r->question == SELECTED_KEY);
@@ -131,7 +125,7 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 TEST(a_receipt_for_a_folder_must_cover_its_parts)
 {
 	const struct member_record listed = { .about = "web" };
-	const struct record stamp = { text_of("file~a") };
+	const struct record stamp = { .key = text_of("file~a") };
 	struct msg_view v = { FILE_IS(WHOLE), .has_value = true };
 
 	v.says_hook = true;
@@ -161,8 +155,8 @@ TEST(a_receipt_counts_only_from_the_listed_member)
 		{ { THROUGH(4), .says_value = true },
 		  "unconfirmed",
 		  "unconfirmed" },
-		{ { .holds_message = true }, "ok", "unsupported" },
-		{ { RUN(7) }, "unconfirmed", "unsupported" },
+		{ { .holds_message = true }, "unsupported", "unsupported" },
+		{ { THROUGH(0), RUN(7) }, "unconfirmed", "unsupported" },
 		{ { THROUGH(5), RUN(7), .no_daemon = true }, "ok", "skipped" },
 		{ { THROUGH(5), RUN(8), .no_daemon = true },
 		  "unreachable",

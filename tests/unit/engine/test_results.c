@@ -91,7 +91,7 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 {
 	EACH_ROW (i, table) {
 		const struct row *r = &table[i];
-		struct request q = { .applied = true,
+		struct request q = { .kind = REQUEST_APPLIED,
 				     .expect = r->expect,
 				     .selection = { r->tags ? r->tags : "",
 						    "" } };
@@ -175,7 +175,7 @@ TEST(a_clone_gives_no_receipt_after_a_round_that_has_left_it_out)
 
 TEST(a_daemon_that_has_answered_is_never_doubtful)
 {
-	struct request q = { .applied = true, .selection = { "", "" } };
+	struct request q = { .kind = REQUEST_APPLIED, .selection = { "", "" } };
 	struct result_table earlier = { 0 }, now = { 0 };
 
 	assert_true(parse(&earlier, ALL "running\t0" B));

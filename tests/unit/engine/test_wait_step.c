@@ -25,7 +25,10 @@ static struct request request_of(enum kind kind, struct buf *stamps)
 			    .version = 1 };
 
 	record_add_stamp(stamps, &r);
-	return (struct request){ .applied = kind == APPLIED,
+	return (struct request){ .kind = kind == APPLIED
+						 ? REQUEST_APPLIED
+						 : request_kind_to_confirm(
+							   bytes_of(stamps)),
 				 .stamps = bytes_of(stamps),
 				 .selection = { "", "" } };
 }

@@ -73,7 +73,7 @@ static void ping_pending_members(const struct batches *b,
 				 struct result_table *pings)
 {
 	static struct options brief;
-	struct request q = { .name = CONFIG_QUERY_PING };
+	struct request q = { REQUEST_QUERY, .name = CONFIG_QUERY_PING };
 	struct buf group = { 0 }, names = { 0 };
 
 	results_list_pending_members(s, &group);
@@ -272,9 +272,9 @@ static int run_batches(struct batches *b)
 	struct result_table *plan = &b->plan;
 	int status;
 
-	q->lists = true;
+	q->kind = REQUEST_PLAN;
 	status = query_round(b->options, q, plan);
-	q->lists = false;
+	q->kind = REQUEST_QUERY;
 	if (status != EXIT_DONE) {
 		buf_str(&b->summary, buf_said(&plan->notes));
 		return status;
@@ -340,7 +340,7 @@ int command_query(struct options *o)
 {
 	struct buf data = { 0 }, text = { 0 };
 	const char *why = read_query_input(o, &data);
-	struct request q = { .name = o->query,
+	struct request q = { REQUEST_QUERY, .name = o->query,
 			     .data = query_encode(&data, &text) };
 	int status = EXIT_FAILED;
 
