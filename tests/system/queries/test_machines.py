@@ -258,3 +258,30 @@ def test_all_warns_once_while_no_machine_is_remembered(net):
     assert warnings("--members", "--all") == 0
     switch_off(net, b)
     assert (warnings("--forget", "b"), warnings("--members", "--all")) == (0, 1)
+
+
+class MemberOfRelease(client.FakePeer):
+    """Tells its release in a View, or ignores a Look if it has none."""
+
+    def __init__(self, net, name, version):
+        super().__init__(net.host)
+        self.version = version
+        net.fakes.append(self)
+        self.register(net.seeds[0], about=name)
+
+    def answer(self, link, got):
+        if got.type == "Look" and self.version:
+            link.send("View", version=self.version, time=0, count=0, peers=[], **self.who)
+        else:
+            super().answer(link, got)
+
+
+def test_doctor_names_only_the_member_that_is_too_old_for_a_link(net):
+    net.start_seeds(1)
+    server, = gather(net, machine(net, "server"))
+    for name, version in ("late", "0.11.0"), ("recent", "0.12.0"), ("minimal", None):
+        MemberOfRelease(net, name, version)
+    done = server.run("doctor", "--json")
+    wrong, = (row for row in rows(done) if row["finding"] == "wrong")
+    assert wrong["text"].startswith("late runs 0.11.0, and gets no link")
+    assert "0.16.0" in wrong["cure"] and done.returncode != 0
