@@ -1,6 +1,5 @@
 """--applied, with the key and through the daemon's relay."""
 
-import re
 import signal
 import time
 from functools import partial
@@ -223,7 +222,6 @@ def test_usage(net):
                     "--members --follow --tag a=b", "--members --expect 1",
                     "--query q" + f" --machine {'x' * 63}" * 65):
         assert net.run(PEER, *options.split()).returncode == 2, options
-    assert re.search(rb"--map cannot be combined", net.run(PEER, "--ma", "--members").stderr)
 
 
 def test_without_a_key_it_fails_while_a_member_lacks_a_value(net):

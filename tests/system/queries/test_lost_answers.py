@@ -65,7 +65,7 @@ def test_a_member_whose_later_receipts_are_lost_is_unconfirmed(net):
         link.finish()
 
     def confirm(*wait):
-        views[:] = [{**fake.who, "time": 1, "count": 0, "peers": []}]
+        views[:] = [{**fake.who, "time": 1, "count": 0, "peers": [], "through": 0}]
         return host.run("--send", "--confirm", "x", "--tag", "role=lossy", "--json", *wait)
 
     views = []
@@ -113,7 +113,7 @@ def lose_receipt(listener, address):
         with LocalConn(listener.accept()[0]) as conn:
             conn.wait("Follow")
             send(conn, "Peer Reply", verdict="accepted", address=address, incarnation=run,
-                 neighbors=1)
+                 neighbors=1, versions=True)
             conn.wait(question)
             send(conn, "Receipt", state=state, ranges=numbers, journal=run)
             if state == "unknown":

@@ -129,7 +129,7 @@ def test_a_query_is_expired_once_the_machine_has_accepted_the_call_in_its_tunnel
     net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
     net.start_seeds(1)
     server, = gather(net, machine(net, "server", overlay__dial_timeout="10m"))
-    shop = machine(net, "shop", peer__relay="yes")
+    shop = machine(net, "shop", store__use_relay="yes")
     line.target = net.seeds[0]
     config = shop.directory / "config.ini"
     config.write_text(config.read_text().replace(net.seeds[0], line.address))
@@ -276,7 +276,7 @@ def test_a_relayed_machine_is_not_told_to_open_its_port(net):
     net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
     net.start_seeds(1, seed__period="500ms")
     server, = gather(net, machine(net, "server"))
-    shop = machine(net, "shop", peer__relay="yes").up()
+    shop = machine(net, "shop", store__use_relay="yes").up()
     wait_until(lambda: ping(server) == (0, ["server ok", "shop ok"]))
     server.wait_status(machines=2, neighbors=1)
     remove_seed(net, shop)  # It keeps its link, but loses its tunnel.
