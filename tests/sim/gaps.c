@@ -78,7 +78,7 @@ void gaps_check(struct sim *s, uint32_t peer, uint32_t number, const char *who)
 	const struct published *m = &s->traffic.v[number];
 	int64_t ms = s->peers.v[peer].audit_ms;
 
-	if (!s->options.consumers || m->batch == NULL || !are_all_runs_named(s))
+	if (!s->options.consumers || m->batch == NULL || !check_runs_fit(s))
 		return;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		uint32_t other = peers_neighbor(s, peer, i);
