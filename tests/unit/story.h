@@ -282,7 +282,8 @@ static inline void story_up(struct story *s)
 	struct msg_peer_request m = {
 		.id = number_id((unsigned)story_number(s, 1)),
 		.neighbors = story_says(s, "alone") ? 0 : 8,
-		.says_history = story_says(s, "publisher")
+		.says_history = story_says(s, "publisher"),
+		LINK_OFFERS
 	};
 
 	assert_int_not_equal(request_as(s->f, &m), LINK_NONE);
@@ -370,6 +371,20 @@ static inline link_set story_told(const struct story *s, enum message_type type)
 	return to;
 }
 
+/* Returns the one message of that type to the link. The Have with ages that
+ * precedes the announcement of a store does not count. */
+static inline const struct message *
+story_message(const struct story *s, uint8_t link, enum message_type type)
+{
+	size_t n = said_count(s->f, link, type);
+	size_t ages = type == MSG_HAVE && n == 2 &&
+		      said_to(s->f, link, type, 0)->have.all &&
+		      said_to(s->f, link, type, 0)->have.ages.n > 0;
+
+	assert_int_equal(n, ages + 1);
+	return said_to(s->f, link, type, ages);
+}
+
 static inline void story_check_said(struct story *s, enum message_type type)
 {
 	link_set to = story_told(s, type);
@@ -380,8 +395,7 @@ static inline void story_check_said(struct story *s, enum message_type type)
 	if (s->words[1] == NULL)
 		return;
 	link = story_link(s, s->words[1][0], to);
-	assert_int_equal(said_count(s->f, link, type), 1);
-	m = said_to(s->f, link, type, 0);
+	m = story_message(s, link, type);
 	if (type == MSG_GRAFT || type == MSG_PRUNE) {
 		story_check_runs(s, &m->graft);
 	} else if (type == MSG_HAVE) {

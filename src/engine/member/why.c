@@ -66,3 +66,13 @@ void why_stranger(struct member *me, const struct addr *who,
 	reject_note(&me->rejects, REJECT_NETWORK, who, text);
 	evidence_note(me->evidence, who, "no neighbor: %s", text);
 }
+
+void why_too_old(struct member *me, const struct addr *who)
+{
+	static const char text[] =
+		"its release is older than 0.12.0; upgrade it, or run a daemon "
+		"of 0.16.0 until it has taken its deployment";
+
+	reject_note(&me->rejects, REJECT_VERSION, who, text);
+	evidence_note(me->evidence, who, "no neighbor: %s", text);
+}

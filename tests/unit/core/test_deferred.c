@@ -12,8 +12,8 @@ static struct fixture *with_journal(void)
 						   .self = number_id(SELF),
 						   .journaled = true });
 	start(f);
-	link_with_ages(f, 0);
-	link_with_ages(f, 1);
+	link_up(f, 0);
+	link_up(f, 1);
 	return f;
 }
 

@@ -31,7 +31,7 @@ TEST(start_of_a_consumer_does_not_depend_on_when_its_request_is_read)
 		{ 69000, 500, 9000, 8500 },
 		{ 9100, 20000, 9000,
 		  -11000 },                  /* resumed from before the boot */
-		{ 9000, 500, 0, 8500 },      /* a client before 0.9.0 */
+		{ 9000, 500, 0, 8500 },      /* it does not say when */
 		{ 69001, 500, 9000, 68501 }, /* its clock is behind, */
 		{ 9000, 500, 9001, 8500 },   /* or ahead */
 	};

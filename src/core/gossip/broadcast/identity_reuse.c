@@ -8,6 +8,9 @@
 #define SLACK_MS 100
 /* For this long after the first link, clocks cannot have drifted far. */
 #define EARLY_MS 2000
+/* For this long after the first link, acknowledged messages are checked too.
+ * Not tuned. */
+#define RECHECK_MS 10000
 #define INCARNATION_MAX (SEQ_MAX / 4)
 
 /* Switches this peer's run to an incarnation above `used`. EF_RENAMED asks the
@@ -77,7 +80,7 @@ static void check_for_identity_reuse(struct step *s, uint8_t slot,
 	/* Trust the ages without proof only at the start, and only if no
 	 * neighbor was lost: it may return with wrong ages. */
 	bool early = linked_ms < EARLY_MS && s->g->settling.keep_until_ms == 0;
-	struct span v = { s->now < s->g->history_ms ? 1 : s->g->taken + 1,
+	struct span v = { linked_ms < RECHECK_MS ? 1 : s->g->taken + 1,
 			  s->n->stats.published };
 	bool certain = a->stamps[a->n - 1].seq > v.last;
 

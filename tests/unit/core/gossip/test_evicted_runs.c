@@ -59,7 +59,7 @@ static const struct {
 	{ { 10, 10, NONE }, true },   /* a newcomer without anything */
 	{ { 10, UNSURE, 10 }, true }, /* one that came just now */
 	{ { UNSURE, UNSURE, UNSURE }, false },
-	{ { 10, 10, 0 }, false }, /* an old release, or one has all */
+	{ { 10, 10, 0 }, false },              /* one has all */
 	{ { 10, AWAY_MS + 1000, 10 }, false }, /* from before the end */
 	{ { AWAY_MS - 500, 10, 10 }, false },  /* on its way then */
 	{ { AWAY_MS - 1500, 10, 10 }, true },
@@ -156,28 +156,27 @@ TEST(each_outage_begins_when_the_last_neighbor_was_heard)
 static uint64_t told_gone(struct fixture *f)
 {
 	uint8_t slot = link_up(f, 50 + links_count(&f->node->n));
-	const struct msg_have *m = &said_to(f, slot, MSG_HAVE, 0)->have;
+	size_t last = said_count(f, slot, MSG_HAVE) - 1;
+	const struct msg_have *m = &said_to(f, slot, MSG_HAVE, last)->have;
 
 	assert_true(m->all);
+	assert_false(m->more);
 	return m->says_gone ? m->gone_ms : NONE;
 }
 
-/* Part of run b is still stored, which reveals the evicted rest. */
-TEST(a_full_store_says_when_the_newest_came_of_what_is_gone)
+/* An evicted run is named by its ages for as long as it has a record. */
+TEST(a_full_store_says_when_the_newest_came_of_what_it_cannot_name)
 {
 	struct fixture *f = fixture_new(1);
 
 	f->config.gossip.store_messages = 3;
+	f->config.gossip.runs_max = 4;
 	fixture_relink(f, 1);
-	play(f,
-	     "pass 2000; 0 sends a1; jump 1000; 0 sends b1; 0 sends b2; up 60;"
-	     "tell 1 a1 b1-2 all; jump 1000");
-	assert_false(said(f, MSG_HAVE)->say.have.says_gone);
-	play(f, "0 sends b3; 0 sends b4");
-	f->now += 500;
+	play(f, "pass 2000; 0 sends a1; jump 1000; 0 sends b1 c1 d1; jump 500");
 	assert_int_equal(told_gone(f), NONE);
-	play(f, "0 sends c1; 0 sends d1; 0 sends e1; 0 sends f1");
-	assert_in_range(told_gone(f), 1, 600);
+	assert_int_equal(said_to(f, 1, MSG_HAVE, 0)->have.ages.n, 4);
+	play(f, "0 sends e1");
+	assert_int_equal(told_gone(f), 1500);
 	fixture_free(f);
 }
 

@@ -1,4 +1,4 @@
-#include "story.h"
+#include "ages_fixture.h"
 
 #include "base/rng.h"
 
@@ -55,8 +55,7 @@ STORY(only_a_first_message_is_spread, 4,
       "3 sends a2 spread; sent 0 plain; 3 sends a50 spread; sent 0 plain;"
       "3 sends a1 spread recovery; sent 012 spread");
 
-/* It is news all the same, but says nothing about who is fed by whom, and
- * nothing about holes. */
+/* It is news all the same, but says nothing about who is fed by whom. */
 STORY(a_recovery_that_nobody_asked_for_is_only_a_message, 3,
       "2 sends a1 a3 a5 a7 a9 recovery; sent 0; 1 sends a10; sent 0;"
       "count recovered 5; quiet 30000 ask");
@@ -83,7 +82,7 @@ STORY(nobody_else_speaks_in_my_name, 2,
 /* A link that said Bye is read to its end. A copy has nobody to be told off. */
 STORY(what_was_sent_before_a_bye_still_counts, 2,
       "- sends a1; sent 0; - asks a1; silence; - sends a5;"
-      "by 100 tell 1 a1 a5; no tell 0; by 5000 ask;"
+      "by 100 tell 1 a1 a5; no tell 0;"
       "- sends a1 known; silence");
 
 TEST(of_too_many_runs_the_idle_one_goes_with_its_messages)
@@ -223,11 +222,10 @@ STORY(who_is_quicker_without_a_signature_silences_nobody, 2,
 TEST(what_was_known_before_stays_known)
 {
 	static const char *const ways[] = {
-		"0 holds a1-3; 0 sends a5; 0 sends a5 byA; 0 sends a2 byA "
-		"known;"
+		"0 sends a5; 0 sends a5 byA; 0 sends a2 byA known;"
 		"0 sends a4 byA",
-		"0 holds a1-3; 0 sends a5; 0 sends a2 byA known;"
-		"0 sends a5 refused; 0 sends a5 byA",
+		"0 sends a5; 0 sends a2 byA known; 0 sends a5 refused;"
+		"0 sends a5 byA",
 	};
 
 	for (size_t i = 0; i < COUNT_OF(ways); i++) {
@@ -235,6 +233,7 @@ TEST(what_was_known_before_stays_known)
 
 		f->config.gossip.catch_up = false;
 		fixture_relink(f, 1);
+		hear_stamp(f, 3, -500, 0);
 		play_all(f, ways[i]);
 	}
 }

@@ -37,7 +37,7 @@ TEST(verdict_waits_for_every_neighbor_and_spares_what_is_offered)
 	assert_true(wait_said(f, MSG_LIVELINESS, AUDITS_MS));
 	answer_ping(f, 0);
 	play(f, "quiet %d lost", LONG_MS);
-	link_with_ages(f, 2);
+	link_up(f, 2);
 	answer_ping(f, 1);
 	play(f, "count lost 0; 2 holds a4-6");
 	answer_ping(f, 2);
@@ -76,7 +76,7 @@ TEST(timeout_runs_only_while_linked)
 	struct fixture *f = two_neighbors(true);
 
 	play(f, "0 sends a1 a3; 0 drops; 1 drops; quiet %d lost", LONG_MS);
-	link_with_ages(f, 2);
+	link_up(f, 2);
 	assert_lost_after_timeout(f);
 }
 
@@ -138,14 +138,13 @@ TEST(consumer_with_an_earlier_start_fetches_skipped_messages)
 
 /* --- sending ages --- */
 
-TEST(ages_are_relayed_once_and_only_on_links_that_carry_them)
+TEST(ages_are_relayed_once_to_all_other_links)
 {
 	struct fixture *f = two_neighbors(true);
 
 	play(f, "up 2");
-	assert_false(effect_one(f, EF_VERDICT)->say.peer_reply.ages);
 	hear_stamp(f, 4, -500, 0);
-	play(f, "tell 1; no tell 02");
+	play(f, "tell 1; tell 2; no tell 0");
 	hear_stamp(f, 4, -500, 0);
 	play_all(f, "no tell");
 }
@@ -157,7 +156,7 @@ TEST(fetched_message_keeps_its_age_and_ages_precede_ranges)
 
 	hear_stamp(f, 4, -500, 0);
 	play(f, "0 sends a1-4 recovery; jump 100");
-	link_with_ages(f, 2);
+	link_up(f, 2);
 	a = said_to(f, 2, MSG_HAVE, 0)->have.ages.v;
 	assert_int_equal(a->n, 1);
 	assert_int_equal(a->stamps[0].seq, 4);
@@ -171,10 +170,10 @@ TEST(run_without_messages_is_named_for_a_week)
 	struct fixture *f = two_neighbors(true);
 
 	hear_stamp(f, 4, 3000 - INT64_C(7) * 24 * 3600 * 1000, 4);
-	link_with_ages(f, 2);
+	link_up(f, 2);
 	assert_int_equal(said_to(f, 2, MSG_HAVE, 0)->have.ages.n, 1);
 	play(f, "jump 2000");
-	link_with_ages(f, 3);
+	link_up(f, 3);
 	assert_int_equal(said_to(f, 3, MSG_HAVE, 0)->have.ages.n, 0);
 	assert_true(said_to(f, 3, MSG_HAVE, 0)->have.says_gone);
 	fixture_free(f);
@@ -207,7 +206,7 @@ TEST(ages_of_many_runs_are_split_into_valid_frames)
 		     seq++, f->now++)
 			assert_true(hear_new(f, 0, &run, seq));
 	}
-	for (link_with_ages(f, 2); said_count(f, 2, MSG_HAVE) > 0;
+	for (link_up(f, 2); said_count(f, 2, MSG_HAVE) > 0;
 	     play(f, "2 drained"))
 		named += decoded_ages(said_to(f, 2, MSG_HAVE, 0));
 	assert_int_equal(named, 500);

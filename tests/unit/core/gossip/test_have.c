@@ -121,8 +121,7 @@ STORY(after_a_have_a_link_rests, 3,
 STORY(but_not_from_what_it_left_out, 2,
       "0 sends a1-2; flush 200; jump 199; 1 has a2; after 1 tell 1 a1");
 
-/* Who brought what follows a hole (R16) is asked for it, but has not said
- * that it has it (I2). */
+/* It has not said that it has it (I2). */
 STORY(who_brought_what_follows_a_hole_is_told_what_fills_it, 3,
       "1 sends a1 a3; 2 sends a2; sent 01");
 
@@ -191,6 +190,23 @@ static struct fixture *fixture_full_of_runs(unsigned runs)
 	return f;
 }
 
+/* Lets the ages that precede the ranges drain. Returns the Have that follows
+ * them. */
+static const struct message *next_chunk(struct fixture *f)
+{
+	for (;; link_event(f, 1, EV_DRAINED)) {
+		size_t n = said_count(f, 1, MSG_HAVE);
+		const struct message *m = said_to(f, 1, MSG_HAVE, n - 1);
+
+		assert_in_range(n, 1, 2);
+		assert_true(n == 1 ||
+			    said_to(f, 1, MSG_HAVE, 0)->have.ages.n > 0);
+		if (m->have.ages.n == 0)
+			return m;
+		assert_int_equal(effect_count(f, EF_WATCH), 1);
+	}
+}
+
 /* Reads the chunks that link 1 is told, as they drain, to the last; returns how
  * many ranges they have. All of it is held when it is told. */
 static size_t drain_store(struct fixture *f)
@@ -199,9 +215,8 @@ static size_t drain_store(struct fixture *f)
 	bool more = true;
 
 	while (more) {
-		const struct message *m = said_to(f, 1, MSG_HAVE, 0);
+		const struct message *m = next_chunk(f);
 
-		assert_int_equal(said_count(f, 1, MSG_HAVE), 1);
 		assert_true(m->have.all);
 		more = m->have.more;
 		assert_int_equal(effect_count(f, EF_WATCH), more);
@@ -250,7 +265,7 @@ TEST(runs_that_go_meanwhile_do_no_harm)
 		struct fixture *f = fixture_full_of_runs(runs[i]);
 
 		link_up(f, 1);
-		assert_true(said_to(f, 1, MSG_HAVE, 0)->have.more);
+		assert_true(next_chunk(f)->have.more);
 		for (unsigned k = 0; k < gone[i]; k++) {
 			struct identity a = other_run(runs[i] + k);
 

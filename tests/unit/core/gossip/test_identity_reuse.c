@@ -53,7 +53,7 @@ TEST(queue_that_the_first_neighbor_knew_too_early_is_repeated)
 
 	fixture_relink(f, 0);
 	play(f, "publish; publish; publish; pass 1000");
-	link_with_ages(f, 0);
+	link_up(f, 0);
 	hear_of_own(f, 3, 1050);
 	assert_int_equal(effect_count(f, EF_RENAMED), 0);
 	hear_of_own(f, 2, 5000);

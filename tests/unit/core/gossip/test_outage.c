@@ -27,8 +27,7 @@ static void link_to(struct fixture *f, uint8_t slot)
 {
 	struct msg_peer_request m = { .id = number_id(slot),
 				      .listed = true,
-				      .ages = true,
-				      .inquires = true };
+				      LINK_OFFERS };
 
 	if (slot == INSIDE && addr_is_relayed(&node_self(f->node)->addr))
 		m.id.addr = relayed_addr(1);
@@ -453,10 +452,10 @@ TEST(one_neighbor_at_a_time_replaces_a_lost_carrier)
 TEST(a_new_link_does_not_inherit_the_wait_of_its_slot)
 {
 	struct fixture *f = with_carrier(RELAYED);
-	struct msg_peer_request old = { .id = number_id(3), .ages = true };
+	struct msg_peer_request m = { .id = number_id(3), LINK_OFFERS };
 
 	play(f, "2 drops");
-	assert_int_equal(request_as(f, &old), 2);
+	assert_int_equal(request_as(f, &m), 2);
 	assert_int_equal(first_told(f, 2), 1);
 	fixture_free(f);
 }
@@ -525,18 +524,6 @@ TEST(a_waiting_neighbor_is_kept_from_reporting_a_gap)
 	fixture_free(f);
 }
 
-TEST(a_neighbor_of_an_earlier_release_does_not_wait)
-{
-	struct fixture *f = with_carrier(RELAYED);
-	struct msg_peer_request m = { .id = number_id(3),
-				      .listed = true,
-				      .ages = true };
-
-	assert_int_equal(request_as(f, &m), 3);
-	assert_int_equal(first_told(f, 3), 1);
-	fixture_free(f);
-}
-
 TEST(a_large_backlog_of_another_machine_is_first_left_to_its_publisher)
 {
 	for (int large = 0; large < 2; large++) {
@@ -577,8 +564,7 @@ TEST(a_waiting_publisher_causes_no_second_copy)
 	step_kind(f, EV_SYNC);
 	request_as(f, &(struct msg_peer_request){ .id = number_id(OUTSIDE),
 						  .listed = true,
-						  .ages = true,
-						  .inquires = true });
+						  LINK_OFFERS });
 	assert_int_equal(sent_to(f), 0);
 	assert_true(wait_said(f, MSG_LOOK, 1000));
 	hear_view(f, 0, 2);
@@ -592,8 +578,7 @@ TEST(a_backlog_is_not_pushed_back_to_a_machine_that_may_withhold_it)
 	struct run_ages a = { { 1, relayed_addr(7) }, 0, 1, { { 1, 5000 } } };
 
 	request_as(f, &(struct msg_peer_request){ .id = { 1, relayed_addr(8) },
-						  .ages = true,
-						  .inquires = true });
+						  LINK_OFFERS });
 	link_to(f, OUTSIDE);
 	hear(f, OUTSIDE,
 	     &(struct message){ .type = MSG_HAVE, .have.ages = { &a, 1 } });

@@ -1,9 +1,11 @@
-#include "story.h"
+#include "ages_fixture.h"
 
 #include "base/rng.h"
 
 #define WINDOW 256
 #define WIDEST 262144
+#define AUDITS_MS 1500 /* enough for a verdict */
+#define LOST_AFTER_MS 30000
 #define LAST ((unsigned long long)SEQ_MAX)
 
 /* What was asked of that link in the last step, in one frame. */
@@ -202,6 +204,9 @@ TEST(many_small_ranges_share_the_window)
 	assert_non_null(v);
 	for (unsigned i = 0; i < RANGES_MAX; i++)
 		v[i] = (struct range){ a, 10 * i + 1, 10 * i + 3 };
+	/* Otherwise the messages would count as so large that few of them may
+	 * overtake the first. */
+	f->node->g.store.bytes_max = 1 << 30;
 	hear_all(f, 0, v, RANGES_MAX, false);
 	assert_int_equal(asked(f, 0)->n, 86); /* 85 x 3 + 1 */
 	assert_int_equal(f->node->g.links[0].asked, WINDOW);
@@ -322,11 +327,28 @@ TEST(what_is_not_found_makes_room_for_what_follows)
 
 /* --- what nobody has ----------------------------------------------------- */
 
+/* Plays the story, and expects the next loss only after `ms`. */
+static struct fixture *loses_after(unsigned links, const char *story,
+				   int64_t ms)
+{
+	struct fixture *f = fixture_with_links(links);
+
+	play(f, "%s", story);
+	assert_false(loses_within(f, ms));
+	assert_true(loses_within(f, AUDITS_MS));
+	return f;
+}
+
 /* A late arrival is still delivered, and a new offer is taken. */
-STORY(a_hole_is_lost_when_all_neighbors_were_asked, 3,
-      "1 has a1-9; 2 has a1-9; 0 sends a1 a5 a9; 1 lacks a1-9; 2 lacks a1-9;"
-      "no lost; ask 0 a2-4 a6-8; 0 lacks a1-9; lost a2-4 a6-8; count lost 6;"
-      "count wants 0; 0 sends a3; 0 sends a3 known; 1 has a1-9; count wants 3");
+TEST(a_hole_is_lost_when_its_announcers_have_denied_it)
+{
+	play_all(loses_after(3,
+			     "1 has a1-9; 2 has a1-9; 0 sends a1 a5 a9;"
+			     "1 lacks a1-9; 2 lacks a1-9; no ask",
+			     0),
+		 "lost a2-4 a6-8; count lost 6; count wants 0; 0 sends a3;"
+		 "0 sends a3 known; 1 has a1-9; count wants 3");
+}
 
 STORY(but_not_while_one_of_them_does_not_answer, 3,
       "1 has a1-3; 0 sends a1 a3; by 300 ask; 1 lacks a2; 0 lacks a2;"
@@ -334,20 +356,33 @@ STORY(but_not_while_one_of_them_does_not_answer, 3,
       "count lost 0");
 
 /* It may come back. */
-STORY(after_the_loss_of_a_neighbor_a_hole_stays_for_30_seconds, 3,
-      "1 has a2; 0 sends a1 a3; 1 drops; by 300 ask; 0 lacks a2; 2 lacks a2;"
-      "after 30000 lost a2");
+TEST(after_the_loss_of_a_neighbor_a_hole_stays_for_30_seconds)
+{
+	play_all(loses_after(3, "1 has a2; 0 sends a1 a3; 1 drops", 29999),
+		 "lost a2");
+}
 
-/* In pieces of 256, from the link that brought what follows. */
-STORY(a_wide_hole_is_told_once, 1,
-      "0 sends a1; 0 sends a2000; by 5000 ask; 0 lacks a2-1999;"
-      "lost a2-1999; count lost 1998");
+/* It is requested in pieces of 256. */
+TEST(a_wide_hole_is_told_once)
+{
+	play_all(loses_after(1,
+			     "0 has a2-1999; 0 sends a1 a2000; by 300 ask;"
+			     "0 lacks a2-1999",
+			     0),
+		 "lost a2-1999; count lost 1998");
+}
 
 /* It was said while this peer was there, and history is not. */
-STORY(news_from_before_the_first_message_is_lost_like_a_hole, 3,
-      "0 sends a10; 2 holds a1-4; ask 2 a1-4; 2 lacks a1-4; 1 has a5-9;"
-      "by 300 ask; 1 lacks a5-9; 0 lacks a5-9; 2 lacks a5-9; lost a5-9;"
-      "count lost 5");
+TEST(news_from_before_the_first_message_is_lost_like_a_hole)
+{
+	struct fixture *f = fixture_with_links(3);
+
+	hear_stamp(f, 4, -500, 0);
+	play(f, "0 sends a10; 2 holds a1-4; ask 2 a1-4; 2 lacks a1-4;"
+		"1 has a5-9; by 300 ask; 1 lacks a5-9");
+	assert_true(loses_within(f, AUDITS_MS));
+	play_all(f, "lost a5-9; count lost 5");
+}
 
 /* Not for ever: who announces it is believed again. */
 STORY(what_is_not_between_messages_is_dropped_in_silence, 3,
@@ -374,44 +409,49 @@ TEST(a_hole_that_closes_for_want_of_room_is_lost_at_once)
 		 "lost a11-19; count lost 9; by 300 ask 1 a22-24");
 }
 
-TEST(what_is_closed_while_asking_harms_nobody)
-{
-	struct fixture *f = fixture_full_of_pieces();
+/* --- holes that nobody announced ----------------------------------------- */
 
-	play_all(f, "1 has a5015; by 300 ask; 1 lacks a5015; 0 lacks a5015;"
-		    "2 has a11-19; jump 300; 2 lacks a5015;"
-		    "lost a5015 a11-19; quiet 60000 ask");
+TEST(a_hole_is_not_asked_for_and_is_lost_after_the_timeout)
+{
+	play_all(loses_after(3, "1 sends a1; pass 1000; 2 sends a5",
+			     LOST_AFTER_MS - 1),
+		 "lost a2-4; count asks 0");
 }
 
-/* --- R16: holes that nobody announced ------------------------------------ */
+TEST(so_is_one_whose_bringer_is_gone)
+{
+	play_all(loses_after(2, "0 sends a1; - sends a4", LOST_AFTER_MS - 1),
+		 "lost a2-3");
+}
 
-STORY(a_hole_is_asked_of_who_brought_what_follows, 3,
-      "1 sends a1; pass 1000; 2 sends a5; after 5000 ask 2 a2-4 live;"
-      "2 lacks a2-4; 0 lacks a2-4; 1 lacks a2-4; lost a2-4");
+TEST(a_hole_may_still_be_filled)
+{
+	struct fixture *f = fixture_with_links(2);
 
-STORY(a_hole_between_messages_that_came_together_may_still_be_filled, 2,
-      "0 sends a1 a3; after 5000 ask 0 a2; 0 lacks a2; 1 lacks a2; no lost;"
-      "quiet 20000 lost; 1 has a2; by 1300 ask 1 a2; 1 sends a2; count lost 0");
-
-STORY(or_after_ten_waits_if_that_is_longer, 2,
-      "rtt 0 350; 1 sends a1 a3; after 7000 ask 1 a2");
+	play(f, "0 sends a1 a3");
+	assert_false(loses_within(f, 25000));
+	play(f, "1 has a2; by 300 ask 1 a2; 1 sends a2");
+	assert_false(loses_within(f, 2 * LOST_AFTER_MS));
+	fixture_free(f);
+}
 
 STORY(a_hole_that_closes_in_time_is_not_asked_for, 2,
       "0 sends a1 a4; 1 sends a3; 0 sends a2; count wants 0;"
       "quiet 60000 ask");
 
-STORY(below_the_first_live_message_there_are_no_holes, 2,
-      "0 sends a2 a5 recovery; 0 sends a10; 1 sends a7 recovery;"
-      "count wants 0; quiet 60000 ask; 0 sends a12; by 5000 ask 0 a11");
+/* It has no consumer. It still passes on what arrives late. */
+TEST(a_peer_that_only_publishes_reports_no_hole)
+{
+	struct fixture *f = fixture_with_links(2);
 
-/* History may be ahead of the first message that comes as it is said. */
-STORY(above_the_first_live_message_there_are_also_older_ones, 3,
-      "2 sends a2 a8 a12 recovery; count wants 0; 1 sends a5; count wants 2;"
-      "by 5000 ask 1 a6-7 a9-11");
-
-STORY(a_hole_whose_bringer_is_gone_is_asked_of_the_others, 2,
-      "0 sends a1; - sends a4; after 5000 ask; 0 lacks a2-3; 1 lacks a2-3;"
-      "after 30000 lost a2-3");
+	f->node->g.guarantee.sends_only = true;
+	play(f, "0 sends a5 a7 a9");
+	assert_false(loses_within(f, LOST_AFTER_MS / 2));
+	play(f, "1 sends a6; sent 0");
+	assert_false(loses_within(f, 2 * LOST_AFTER_MS));
+	assert_null(f->node->g.audit.runs);
+	fixture_free(f);
+}
 
 /* A busy link is behind what others announce: no reason to ask. */
 TEST(what_its_feeder_will_bring_is_not_asked_for)
@@ -431,22 +471,13 @@ STORY(an_announced_hole_is_asked_of_its_announcer_first, 3,
 
 /* --- 2^53 ---------------------------------------------------------------- */
 
-TEST(the_widest_hole_costs_its_newest_part)
+TEST(the_widest_hole_is_one_loss)
 {
 	struct fixture *f = fixture_with_links(2);
 
-	play(f, "0 sends a1 a%llu; lost a2-%llu", LAST, LAST - 1 - WIDEST);
-	play(f, "count lost %llu; count wants 1", LAST - 2 - WIDEST);
-	play(f, "by 5000 ask 0 a%llu-%llu", LAST - WIDEST, LAST - WIDEST + 255);
-	fixture_free(f);
-}
-
-TEST(a_hole_of_the_widest_width_is_wanted_whole)
-{
-	struct fixture *f = fixture_with_links(2);
-
-	play(f, "0 sends a1 a%d; no lost", WIDEST + 2);
-	play(f, "0 sends b1 b%d; lost b2; count lost 1", WIDEST + 3);
+	play(f, "0 sends a1 a%llu; count wants 0", LAST);
+	assert_true(loses_within(f, LOST_AFTER_MS + AUDITS_MS));
+	play(f, "lost a2-%llu; count lost %llu", LAST - 1, LAST - 2);
 	fixture_free(f);
 }
 
@@ -471,77 +502,52 @@ static struct fixture *with_small_store(struct fixture *f)
 	return f;
 }
 
-TEST(what_a_wide_hole_closes_is_not_asked_for)
+TEST(of_a_wide_hole_only_the_newest_part_is_asked_for)
 {
 	struct fixture *f = with_small_store(fixture_with_links(2));
 
-	play(f,
-	     "0 sends a1; 1 has a2-1000000; 0 sends a1000101;"
-	     "lost a2-%d; by 300 ask",
-	     1000100 - WIDEST);
-	assert_int_equal(asked(f, 1)->v[0].first, 1000101 - WIDEST);
+	play(f, "0 sends a1; 1 has a2-1000000; 0 sends a1000101; no lost;"
+		"by 300 ask");
+	assert_int_equal(asked(f, 1)->v[0].first, 1000001 - WIDEST);
 	fixture_free(f);
 }
 
 /* --- catch_up = no ------------------------------------------------------- */
 
-static void play_without_history(const char *text)
+static struct fixture *without_history(void)
 {
 	struct fixture *f = fixture_new(1);
 
 	f->config.gossip.catch_up = false;
 	fixture_relink(f, 3);
-	play_all(f, text);
+	return f;
 }
 
 TEST(what_was_said_before_is_not_fetched)
 {
-	play_without_history(
-		"0 holds a1-50; quiet 60000 ask; 0 sends a50 known;"
-		"0 sends a51; 0 has a52; by 300 ask"); /* what is said now is */
+	struct fixture *f = without_history();
+
+	hear_stamp(f, 50, -500, 0);
+	play_all(f, "0 holds a1-50; quiet 60000 ask; 0 sends a50 known;"
+		    "0 sends a51; 0 has a52; by 300 ask"); /* but news is */
 }
 
-/* An empty store says nothing of what was before. */
-TEST(the_first_that_holds_anything_says_what_was_before)
+TEST(what_others_hold_beyond_that_is_fetched)
 {
-	play_without_history(
-		"0 holds; 1 holds a1-50; 2 holds a1-60;" /* meanwhile came 10 */
-		"ask 2 a51-60; 0 holds b1-3; ask 0 b1-3");
-}
+	struct fixture *f = without_history();
 
-/* And are not printed, even if a live copy follows. */
-TEST(what_only_others_held_is_kept_for_those_who_ask)
-{
-	play_without_history(
-		"0 holds a5-50; 1 holds a1-52; ask 1 a51-52;"
-		"1 sends a51-52 recovery known; 0 sends a51 known;"
-		"2 asks a52; sent 2 recovery; pass 10000; 2 holds a53;"
-		"2 sends a53 recovery");
-}
-
-TEST(to_its_last_chunk_whatever_others_say)
-{
-	play_without_history(
-		"0 holds a1-50 more; 1 holds a1-50; 0 holds b1-50 more;"
-		"0 holds more; no ask; 0 holds c1-50; no ask;"
-		"0 holds c51; ask 0 c51; count records 3");
-}
-
-TEST(who_goes_before_his_last_chunk_has_said_all_of_it)
-{
-	play_without_history(
-		"0 holds a1-50 more; 0 drops; 1 holds b1-9; ask 1 b1-9");
-}
-
-TEST(for_ten_seconds_at_most)
-{
-	play_without_history("quiet 10000 ask; 0 holds a1-50 more; no ask;"
-			     "jump 1; 0 holds b1-50; ask 0 b1-50");
+	hear_stamp(f, 50, -500, 0);
+	play_all(f, "1 holds a1-50; no ask; 2 holds a1-60; ask 2 a51-60;"
+		    "0 holds b1-3; ask 0 b1-3");
 }
 
 TEST(what_counts_as_known_is_not_asked_for)
 {
-	play_without_history("0 has a5-20; 1 holds a1-10; by 300 ask 0 a11-20");
+	struct fixture *f = without_history();
+
+	play(f, "0 has a5-20");
+	hear_stamp(f, 10, -500, 0);
+	play_all(f, "by 300 ask 0 a11-20");
 }
 
 /* --- what makes no sense, or too much of it ------------------------------ */
@@ -724,7 +730,7 @@ TEST(a_run_full_of_wide_pieces_is_asked_for_all_the_same)
 	for (uint64_t i = 1; i <= 4; i++)
 		assert_true(hear_new(f, 0, &a, 2 + i * PIECES / 2 * WIDE));
 	assert_int_equal(effect_count(f, EF_LOST), 0);
-	assert_true(wants(f) >= 2 * WANTS_PER_RUN);
+	assert_compare(wants(f), >=, WANTS_PER_RUN);
 	assert_true(wait_said(f, MSG_GET_DATA, 10000));
 	fixture_free(f);
 }
@@ -929,6 +935,16 @@ static void swarm_lie(struct swarm *w, uint8_t slot)
 	swarm_note(w);
 }
 
+/* The audit gives up nothing until its pings are answered. */
+static void swarm_show_life(struct swarm *w, uint8_t slot)
+{
+	if (w->f->node->n.links[slot].pinging)
+		answer_ping(w->f, slot);
+	else
+		link_event(w->f, slot, EV_HEARD);
+	swarm_note(w);
+}
+
 static void swarm_time(struct swarm *w, int64_t ms)
 {
 	int64_t end = w->f->now + ms;
@@ -940,7 +956,7 @@ static void swarm_time(struct swarm *w, int64_t ms)
 		swarm_note(w);
 		for (uint8_t i = 0; i < LINK_SLOTS; i++)
 			if (w->f->node->n.links[i].up)
-				link_event(w->f, i, EV_HEARD);
+				swarm_show_life(w, i);
 	}
 	w->f->now = end;
 }

@@ -1,4 +1,11 @@
-#include "node_fixture.h"
+#include "core/consumer/ledger.h"
+#include "core/stream.h"
+
+#include "ages_fixture.h"
+#include "transcript.h"
+
+#define AUDITS_MS 1500 /* enough for a verdict */
+#define LOST_AFTER_MS 30000
 
 /* After changes to f->config: a node whose user was given these by earlier
  * runs. */
@@ -28,35 +35,6 @@ static struct fixture *fixture_away(const struct range *v, size_t n,
 	return f;
 }
 
-static const struct range_list *asked(const struct fixture *f, size_t nth)
-{
-	const struct message *m = said_to(f, 0, MSG_GET_DATA, nth);
-
-	assert_non_null(m);
-	return &m->get_data.ranges;
-}
-
-/* Whatever is asked for is not there; until a loss is told. */
-static const struct range *lost(struct fixture *f)
-{
-	for (int i = 0; i < 100; i++) {
-		const struct message *m = said_to(f, 0, MSG_GET_DATA, 0);
-
-		if (effect_count(f, EF_LOST) > 0)
-			return &effect_one(f, EF_LOST)->lost;
-		if (m != NULL && m->get_data.ranges.n > 0) {
-			struct range r = m->get_data.ranges.v[0];
-
-			hear_ranges(f, 0, MSG_NOT_FOUND, &r, 1);
-			continue;
-		}
-		f->now = node_deadline_ms(f->node);
-		step(f, &(struct event){ .kind = EV_HEARD, .link = 0 });
-		step_kind(f, EV_TICK);
-	}
-	return NULL;
-}
-
 TEST(only_the_rest_is_fetched_and_delivered)
 {
 	struct identity a = other_run(1);
@@ -64,31 +42,76 @@ TEST(only_the_rest_is_fetched_and_delivered)
 	struct fixture *f = fixture_away(r, 2, 0);
 
 	hear_all_range(f, 0, &a, 1, 70);
-	assert_int_equal(said_count(f, 0, MSG_GET_DATA), 2);
-	check_only(asked(f, 0), &a, 51, 52);
-	check_only(asked(f, 1), &a, 61, 70);
+	play(f, "ask 0 a51-52 a61-70");
 	assert_false(hear_recovery(f, 0, &a, 50));
 	assert_true(hear_recovery(f, 0, &a, 51));
 	assert_true(hear_recovery(f, 0, &a, 61));
 	fixture_free(f);
 }
 
-TEST(what_nobody_has_of_it_is_told)
+TEST(what_was_evicted_after_the_checkpoint_is_lost)
+{
+	struct range r = { other_run(1), 1, 50 };
+	struct fixture *f = fixture_away(&r, 1, 0);
+
+	hear_stamp(f, 61, 0, 60);
+	play(f, "0 holds a61; 0 sends a61 recovery");
+	assert_true(loses_within(f, AUDITS_MS));
+	play_all(f, "lost a51-60");
+}
+
+static void put_into_ledger(void *ledger, const struct sub_event *e)
+{
+	assert_true(ledger_put(ledger, e));
+}
+
+/* What precedes the checkpoint's first range may be history. */
+TEST(a_hole_in_a_run_that_no_neighbor_knows_is_a_gap_for_the_consumer)
+{
+	struct identity a = other_run(1);
+	struct range r[2] = { { a, 5, 50 }, { a, 53, 60 } };
+	struct fixture *f = fixture_away(r, 2, 0);
+	struct ledger ledger = { .emit = transcribe, .runs_max = 10 };
+	struct cursor c = { .put = put_into_ledger,
+			    .ctx = &ledger,
+			    .since_ms = START_MS };
+
+	transcript[0] = '\0';
+	for (size_t i = 0; i < COUNT_OF(r); i++)
+		assert_true(ledger_restore_range(&ledger, &r[i]));
+	assert_false(node_read(f->node, f->now, &c));
+	assert_transcript("");
+	assert_true(loses_within(f, AUDITS_MS));
+	play(f, "lost a51-52; count lost 2");
+	assert_false(node_read(f->node, f->now, &c));
+	assert_transcript("-a1-4 !a51-52");
+	ledger_free(&ledger);
+	play_all(f, "0 holds a51-52; ask 0 a51-52; 0 sends a51-52 recovery");
+}
+
+TEST(such_a_hole_waits_for_a_silent_neighbor_and_for_a_lost_one)
 {
 	struct identity a = other_run(1);
 	struct range r[2] = { { a, 1, 50 }, { a, 53, 60 } };
-	struct fixture *f = fixture_away(r, 1, 0);
+	struct fixture *f = fixture_away(r, 2, 0);
 
-	hear_all_range(f, 0, &a, 61, 61);
-	assert_true(hear_recovery(f, 0, &a, 61));
-	check_range(lost(f), &a, 51, 60);
-	fixture_free(f);
-	f = fixture_away(r, 2, 0); /* also between what was taken */
-	check_range(lost(f), &a, 51, 52);
-	fixture_free(f);
+	play(f, "quiet 5000 lost; up 2; 0 drops");
+	assert_false(loses_within(f, LOST_AFTER_MS / 2));
+	assert_true(loses_within(f, LOST_AFTER_MS));
+	play_all(f, "lost a51-52");
 }
 
-/* More than may be wanted of one link: others may have the rest. */
+TEST(a_hole_beyond_the_ages_of_all_neighbors_is_lost)
+{
+	struct identity a = other_run(1);
+	struct range r[2] = { { a, 1, 50 }, { a, 53, 60 } };
+	struct fixture *f = fixture_away(r, 2, 0);
+
+	hear_stamp(f, 40, -5000, 0);
+	assert_true(loses_within(f, LOST_AFTER_MS + AUDITS_MS));
+	play_all(f, "lost a51-52");
+}
+
 TEST(however_many_holes_there_are)
 {
 	enum { RUNS = 20, EACH = 1000 };
@@ -103,7 +126,8 @@ TEST(however_many_holes_there_are)
 	}
 	f = fixture_away(v, RUNS * EACH, 0);
 	assert_int_equal(stats(f).lost, 0);
-	assert_int_equal(f->node->g.wants.n, RUNS * (EACH - 1));
+	assert_true(loses_within(f, AUDITS_MS));
+	assert_int_equal(stats(f).lost, RUNS * (EACH - 1));
 	free(v);
 	fixture_free(f);
 }
@@ -114,11 +138,14 @@ TEST(of_a_run_that_began_since_then_all_is_wanted)
 	struct fixture *f = fixture_away(NULL, 0, old.incarnation);
 
 	young.incarnation++;
+	f->now += 1000;
+	hear_stamp(f, 8, -500, 7);
 	hear_all_range(f, 0, &old, 8, 8);
 	assert_true(hear_recovery(f, 0, &old, 8));
 	hear_all_range(f, 0, &young, 9, 9);
 	assert_true(hear_recovery(f, 0, &young, 9));
-	check_range(lost(f), &young, 1, 8);
+	assert_true(loses_within(f, LOST_AFTER_MS + AUDITS_MS));
+	check_range(&effect_one(f, EF_LOST)->lost, &young, 1, 8);
 	fixture_free(f);
 }
 

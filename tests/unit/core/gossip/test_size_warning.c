@@ -9,7 +9,6 @@ static struct fixture *after(const char *story)
 	f->config.gossip.store_bytes = 4 << 20;
 	f->config.gossip.keeps_all = true;
 	start_with_ages(f);
-	f->node->n.links[0].inquires = f->node->n.links[1].inquires = true;
 	f->node->g.links[0].asked_history = true; /* no small first window */
 	play(f, "size 10; %s", story);
 	return f;
@@ -92,7 +91,6 @@ TEST(huge_message_gets_a_warning)
 	struct range v = { other_run(1), 1, 1 };
 
 	start_with_ages(f);
-	f->node->n.links[1].inquires = true;
 	play(f, "size 270000; 0 sends a1-64");
 	ask_for(f, &v, 1, false);
 	assert_non_null(warning(f, 0));
@@ -130,15 +128,14 @@ TEST(search_for_one_request_is_bounded)
 	fixture_free(f);
 }
 
-TEST(grafts_and_older_or_congested_neighbors_get_no_warning)
+TEST(grafts_and_congested_neighbors_get_no_warning)
 {
-	enum { PLAIN, GRAFT, OLDER, CONGESTED };
+	enum { PLAIN, GRAFT, CONGESTED };
 	struct range v = { other_run(1), 1, 1 };
 
 	for (int kind = PLAIN; kind <= CONGESTED; kind++) {
 		struct fixture *f = after("size 9000; 0 sends a1-9");
 
-		f->node->n.links[1].inquires = kind != OLDER;
 		if (kind == CONGESTED)
 			play(f, "1 full");
 		ask_for(f, &v, 1, kind == GRAFT);

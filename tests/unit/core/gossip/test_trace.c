@@ -133,9 +133,9 @@ TEST(receipt_excludes_messages_that_were_given_up)
 {
 	struct fixture *f = with_small_store();
 
-	play(f, "1 sends a1; pass 1000; 2 sends a5; after 5000 ask 2 a2-4;"
-		"2 lacks a2-4; 0 lacks a2-4; 1 lacks a2-4; lost a2-4;"
-		"0 sends a6-100");
+	play(f, "1 sends a1; pass 1000; 2 sends a5");
+	assert_true(loses_within(f, 40000));
+	play(f, "lost a2-4; 0 sends a6-100");
 	assert_int_equal(through(f, 1), 1);
 	assert_int_equal(through(f, 3), 2);
 	assert_int_equal(through(f, 5), 100);

@@ -409,8 +409,7 @@ TEST(a_run_with_too_many_pieces_is_cut_no_more)
 	wants_free(&w);
 }
 
-/* What cannot be noted of a hole is lost, and others may have it. */
-TEST(a_hole_is_noted_in_a_run_full_of_announcements)
+TEST(a_guess_is_noted_in_a_run_full_of_announcements)
 {
 	struct announcement a = { .link = A, .guess = true };
 	struct wants w;

@@ -393,6 +393,94 @@ TEST(an_answer_from_another_network_is_no_link)
 	}
 }
 
+static const struct {
+	const char *name;
+	bool ages, inquires, linked;
+} releases[] = {
+	{ "0.12.0 or later", true, true, true },
+	{ "before 0.12.0", true, false, false },
+	{ "a minimal client", false, false, true },
+};
+
+/* The refusal invites no retry, names no other peer, and evicts nobody. */
+TEST(a_request_from_a_release_before_0_12_is_refused)
+{
+	EACH_NAMED_ROW (i, releases) {
+		struct fixture *f = fixture_with_links(12);
+		struct msg_peer_request m = { .id = number_id(900),
+					      .neighbors = 8,
+					      .urgent = true,
+					      .ages = releases[i].ages,
+					      .inquires =
+						      releases[i].inquires };
+		bool linked = releases[i].linked;
+		const struct msg_peer_reply *r;
+
+		assert_int_equal(request_as(f, &m) != LINK_NONE, linked);
+		r = &effect_one(f, EF_VERDICT)->say.peer_reply;
+		assert_int_equal(r->verdict,
+				 linked ? PEER_ACCEPTED : PEER_BUSY);
+		assert_int_equal(r->ages, linked);
+		assert_int_equal(r->inquires, linked);
+		assert_int_equal(r->redirect.n, 0);
+		assert_int_equal(effect_count(f, EF_UNLINK), linked);
+		fixture_free(f);
+	}
+}
+
+/* It must stay listed, so that a daemon of 0.16.0 can still find it. */
+TEST(a_release_before_0_12_that_accepts_gets_a_bye_and_is_not_reported)
+{
+	EACH_NAMED_ROW (i, releases) {
+		struct fixture *f = fixture_dialing(1);
+		struct msg_peer_reply r = { PEER_ACCEPTED, .id = number_id(1),
+					    .ages = releases[i].ages,
+					    .inquires = releases[i].inquires };
+
+		dial_replies(f, dial_to(f, 1), &r);
+		assert_int_equal(links_count(&f->node->n), releases[i].linked);
+		if (!releases[i].linked)
+			assert_int_equal(effect_one(f, EF_REFUSE)->unlink.bye,
+					 BYE_BUSY);
+		assert_int_equal(f->node->m.registration.death_count, 0);
+		assert_int_equal(effect_count(f, EF_SEED), 0);
+		fixture_free(f);
+	}
+}
+
+/* Returns how often a peer dials the only other member in ten minutes, if that
+ * one always gives this reply. */
+static unsigned dials_with_reply(const struct msg_peer_reply *r)
+{
+	struct fixture *f = fixture_dialing(1);
+	unsigned dials = 0;
+
+	while (f->now < START_MS + 600000) {
+		struct question q[CONFIG_SEEDS_MAX];
+
+		dial_replies(f, dial_to(f, 1), r);
+		assert_null(any_dial(f));
+		dials++;
+		while (any_dial(f) == NULL) {
+			assert_true(tick_until(f, EF_SEED, 60000));
+			assert_int_equal(questions(f, q), 1);
+			seed_lists(f, q[0], listed(1, 1), 1);
+		}
+	}
+	fixture_free(f);
+	return dials;
+}
+
+TEST(a_release_before_0_12_is_dialed_as_rarely_as_a_busy_peer)
+{
+	struct msg_peer_reply busy = { PEER_BUSY, .id = number_id(1) };
+	struct msg_peer_reply old = { PEER_ACCEPTED, .id = number_id(1),
+				      .ages = true };
+
+	assert_int_equal(dials_with_reply(&old), dials_with_reply(&busy));
+	assert_in_range(dials_with_reply(&old), 10, 60);
+}
+
 /* By a link that the other side dialed. */
 TEST(room_is_made_for_the_urgent_once_in_ten_seconds)
 {
