@@ -74,6 +74,9 @@ static void check_same_stats(const struct pair *p)
 	assert_int_equal(a.starved, b.starved);
 	assert_int_equal(a.prunes, b.prunes);
 	assert_int_equal(a.grafts, b.grafts);
+	for (unsigned i = 0; i < LINKS; i++)
+		assert_int_equal(p->whole.f->node->g.links[i].thin.size,
+				 p->single.f->node->g.links[i].thin.size);
 }
 
 static struct identity run_of(const struct pair *p, unsigned run)
