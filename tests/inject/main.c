@@ -58,7 +58,7 @@ static const char configuration[] =
 	"tie = 200ms\nreport_delay = 10ms\n"
 	"[liveness]\ninterval = 50ms\nbusy_interval = 100ms\ntimeout = 8s\n"
 	"[gossip]\nhave_flush = 10ms\nask_after = 30ms\nask_min = 20ms\n"
-	"ask_max = 100ms\nhole_wait = 50ms\nlost_after = 10s\n"
+	"ask_max = 100ms\nlost_after = 10s\n"
 	"lazy_time = 50ms\n"
 	"[seed]\nperiod = 100ms\nlease_periods = 50\nverify_retry = 20ms\n"
 	"dial_back = 1s\nverify_connect = 1s\nverify_reply = 2s\n"

@@ -44,9 +44,6 @@ static size_t list_of(struct message *m, const void ***list)
 	case MSG_PRUNE:
 		*list = (const void **)&m->graft.runs.v;
 		return m->graft.runs.n * sizeof(struct identity);
-	case MSG_SUMS:
-		*list = (const void **)&m->sums.sums.at;
-		return m->sums.sums.n;
 	case MSG_GET_IDS:
 	case MSG_IDS:
 	case MSG_IDS_END:

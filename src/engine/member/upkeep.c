@@ -10,23 +10,14 @@
  * process signs all of its messages or none (R18), and compression because a
  * connection negotiates it only once. */
 static const char *const fixed[] = {
-	"peer.listen",
-	"peer.advertise",
-	"peer.network",
-	"peer.name",
-	"peer.tags",
-	"peer.remember",
-	"peer.state_dir",
-	"overlay.max_candidates",
-	"gossip.max_runs",
-	"store.persist",
-	"security.sign",
-	"security.require_signed",
-	"control.clients",
-	"peer.relay",
-	"store.use_relay",
-	"store.compress",
-	NULL,
+	"peer.listen",     "peer.advertise",
+	"peer.network",    "peer.name",
+	"peer.tags",       "peer.remember",
+	"peer.state_dir",  "overlay.max_candidates",
+	"gossip.max_runs", "store.persist",
+	"security.sign",   "security.require_signed",
+	"control.clients", "store.use_relay",
+	"store.compress",  NULL,
 };
 
 static const char *const foreign[] = { "seed", NULL };
