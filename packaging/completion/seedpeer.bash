@@ -30,7 +30,6 @@ _seedpeer_names()
 		;;
 	settings | seeds | queries) _seedpeer_run --print-config | awk -v what="$1" '
 		/^\[/ { section = substr($1, 2, length($1) - 2); next }
-		$0 == "relay = auto" && section == "queries" { next }
 		/^#[a-z]/ { sub(/#/, "") }
 		/^[^#]/ && what == "settings" { print section "." $1 "=" }
 		/^[^#]/ && what == section { print $1 }' ;;

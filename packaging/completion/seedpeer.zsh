@@ -17,7 +17,6 @@ for line in ${(f)"$($run --print-config 2>/dev/null)"}; do
 	\[*) section=${${line#\[}%\]} ;;
 	\#[a-z]*) settings+=($section.${${line#?}%% *}=) ;;
 	[^\#]*)
-		[[ $section.$line != 'queries.relay = auto' ]] || continue
 		settings+=($section.${line%% *}=)
 		[[ $section.${line%% *} != control.directory ]] || directory=${line#*= }
 		[[ $section != seeds ]] || seeds+=(${line%% *})

@@ -74,7 +74,7 @@ bool config_next_change(const struct config *a, const struct config *b,
 	while (*at < config_key_count) {
 		const struct config_key *k = &config_keys[(*at)++];
 
-		if (same_value(k, a, b) || config_is_unused_name(b, k))
+		if (same_value(k, a, b))
 			continue;
 		snprintf(setting, CONFIG_SETTING_MAX, "%s.%s", k->section,
 			 k->name);
@@ -100,8 +100,7 @@ bool config_next_chosen(const struct config *c, size_t *at,
 		const struct config_key *k = &config_keys[(*at)++];
 
 		found = config_value_read(k, defaults, k->preset) == ERR_OK &&
-			!same_value(k, c, defaults) &&
-			!config_is_unused_name(c, k);
+			!same_value(k, c, defaults);
 		if (found)
 			snprintf(setting, CONFIG_SETTING_MAX, "%s.%s",
 				 k->section, k->name);

@@ -43,6 +43,12 @@ struct config_key {
 	const char *text;   /* what it is for */
 };
 
+struct config_retired_key {
+	const char *section, *name;
+	/* The key that takes its value; both NULL if the value is ignored. */
+	const char *new_section, *new_name;
+};
+
 struct config_section {
 	const char *name, *text;
 };
@@ -60,8 +66,13 @@ bool config_is_queries(const char *section);
 enum err config_query_set(struct config *c, const char *name, const char *value,
 			  const char **why);
 const struct config_key *config_key_find(const char *section, const char *name);
-/* Returns whether k is the name of the relay setting that c does not use. */
-bool config_is_unused_name(const struct config *c, const struct config_key *k);
+
+/* Returns the row of a retired key, or NULL. */
+const struct config_retired_key *config_retired_find(const char *section,
+						     const char *name);
+/* Returns the warning about k, in the scratch of c; "" if c is quiet. */
+const char *config_retired_warning(struct config *c,
+				   const struct config_retired_key *k);
 
 /* The key that somebody meant who wrote another name, section or variable;
  * NULL: none is near. */

@@ -21,7 +21,7 @@ static const struct unit durations[] = {
 	{ { "m", "min", "mins", "minute", "minutes" }, 60000 },
 	{ { "s", "sec", "secs", "second", "seconds" }, 1000 },
 	{ { "ms", "msec", "msecs", "millisecond", "milliseconds" }, 1 },
-	/* Never printed: earlier releases cannot read them. */
+	/* Never printed, because hours come first. */
 	{ { "d", "day", "days" }, 86400000 },
 	{ { "w", "week", "weeks" }, 604800000 },
 	{ { NULL }, 0 },

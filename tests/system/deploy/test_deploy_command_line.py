@@ -28,7 +28,7 @@ def test_usage_errors_name_their_cause(net):
         "push --sign": "--sign needs a value", "status --\x1b[2J": r"invalid option '--\x1b[2J'",
         "status --remove": "status does not take --remove", "status A": "not the name of a target",
         "push - --diff": "needs --dry-run", "status --metrics --json": "--json excludes",
-        "status --d": "does not take --dry-run", "status --m a": "does not take --machine",
+        "status --dry": "does not take --dry-run", "status --m a": "invalid option '--m'",
         "run true --all": "--sign is", "run true --sign k": "give either", "check a": "usage: ch",
         "run df / --all --sign k": "in quotes", "run df -h --all --sign k": "in quotes",
         "run ls -la --all --sign k": "option '-la'; if that is meant for ls, put",

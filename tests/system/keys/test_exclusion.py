@@ -273,10 +273,7 @@ USAGE_ERRORS = {
     "machines a": "usage: machines",
     "machines --force": "machines does not take --force",
     "refresh --json": "refresh does not take --json",
-    "push a.target b --since now": "push does not take --since",
-    # These abbreviations keep the meaning that they had in earlier releases.
-    "machines --si k": "machines does not take --sign",
-    "machines --dr": "machines does not take --dry-run"}
+    "push a.target b --since now": "push does not take --since"}
 
 
 @pytest.mark.slow

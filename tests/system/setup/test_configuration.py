@@ -94,3 +94,19 @@ def test_check_says_what_a_start_would_and_leaves_no_trace(net, names, program):
             done = net.run(program, "--check", *options)
             assert (done.returncode, done.stdout) == (0, b"config.ini: ok, 1 seed\n"), done
     assert sorted(net.directory.rglob("*")) == before
+
+
+def test_retired_keys_warn_only_where_an_administrator_looks(net):
+    net.set_up(1)
+    with net.config.open("a") as file:
+        file.write("[gossip]\nhole_wait = 5s\n")
+    env = {"SEEDPEER_PEER_RELAY": "no"}
+    for program in daemons.SEED, daemons.PEER:
+        done = net.run(program, "--check", env=env)
+        assert (done.returncode, done.stderr.count(b" is obsolete; ")) == (0, 2), done
+    net.seed(0)
+    net.peer(wait=True, env=env)
+    for task in "members", "print-config":
+        done = net.run(daemons.PEER, task, env=env)
+        assert (done.returncode, done.stderr) == (0, b""), done
+    assert b"\nuse_relay = no\n" in done.stdout

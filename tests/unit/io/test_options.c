@@ -114,7 +114,6 @@ OPTIONS_TEST(a_question_takes_the_words_behind_it)
 		{ "peer --to 5001 get a --json b", "5001", " get a b", true },
 		{ "seed --to list", "list", "", false },
 		{ "peer -c /dev/null --to peers", "peers", "", false },
-		{ "peer --t 5001 peers", "5001", " peers", false },
 		{ "peer --to 5001 --json send run -l host:1 --json", "5001",
 		  " send run -l host:1 --json", true },
 		{ "peer --to send --json -- -x", "send", " --json -- -x",
@@ -166,17 +165,18 @@ OPTIONS_TEST(the_help_names_every_option_in_80_columns)
 		assert_int_equal(
 			count_in_out(
 				"-c, --config FILE|-l, --listen HOST:PORT|"
-				"-a, --advertise HOST:PORT|--log-dir DIR|"
+				"--log-dir DIR|"
 				"--log-level LEVEL|--set SECTION.KEY=VALUE|"
 				"--check|--print-config|--no-color|--to|"
 				"-V, --version|-h, --help|./config.ini|"
 				"/etc/seedpeer/config.ini|--json|Example: |"
 				"SEEDPEER_SECTION_KEY|Usage: | 69 |78"),
-			20);
+			19);
 		assert_int_equal(
 			count_in_out("--send|--receive|--count N|--map|"
-				     "--wait SECONDS|default 10|127.0.0.1:0"),
-			peer ? 7 : 0);
+				     "--wait SECONDS|default 10|127.0.0.1:0|"
+				     "-a, --advertise HOST:PORT"),
+			peer ? 8 : 0);
 		while ((line = strsep(&rest, "\n")) != NULL)
 			assert_true(strlen(line) <= 80);
 	}
@@ -310,6 +310,8 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		{ "seed --receive", "unknown option --receive" },
 		{ "seed --count=1", "unknown option --count" },
 		{ "seed --list=1", "unknown option --list" },
+		{ "seed --advertise=a:1", "unknown option --advertise" },
+		{ "seed -a a:1", "unknown option --advertise" },
 		{ "seed --wait 7", "unknown option --wait" },
 		/* What does not go together. */
 		{ "peer --follow", "--follow needs --members or --values" },
@@ -317,6 +319,10 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		  "send --json reads one object per line from stdin, "
 		  "and takes no argument or --file", " send" },
 		{ "peer --update", "--update needs --init or --join" },
+		{ "peer get a --update",
+		  "--update applies to init and join, not to get", " get" },
+		{ "peer --applied upload",
+		  "write upload PATH [NAME], or upload - NAME", " upload" },
 		{ "seed --json", "--json needs --to" },
 		{ "peer --to 5001 --send peers",
 		  "--to cannot be combined with --send", " to" },
@@ -822,8 +828,7 @@ OPTIONS_TEST(a_daemon_runs_the_same_on_its_saved_configuration)
 	static const char *const files[] = {
 		SEEDS,
 		SEEDS "[store]\nuse_relay = no\n[hooks]\nresume = no\n",
-		SEEDS "[peer]\nrelay = no\n[gossip]\nhistory = "
-		      "3M\n[log]\ndirectory = bin\n",
+		SEEDS "[gossip]\nhistory = 3M\n[log]\ndirectory = bin\n",
 	};
 	char *envp[] = { "HOME=/nowhere", NULL }, setting[CONFIG_SETTING_MAX];
 	static struct config before;
