@@ -6,7 +6,6 @@ import hosts
 import pytest
 from mock import Mock
 from net import DEADLINE, wait_until
-from releases import released, releases  # noqa: F401
 
 try:
     from selenium import webdriver

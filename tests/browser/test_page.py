@@ -131,14 +131,12 @@ def test_what_to_look_at(page, mock):
     peers["127.0.0.1:4002"].update(up=False, why="refused")
     peers["127.0.0.1:4003"]["clock_ms"] = -4200
     peers["127.0.0.1:4005"]["rtt_us"] = 900000
-    del peers["127.0.0.1:4006"]["version"]
     peers["127.0.0.1:4007"]["version"] = "0.2.0"
     network.network.links -= {link for link in network.network.links if "127.0.0.1:4008" in link}
     page.open(network.url)
-    page.wait("all('#concerns li').length >= 6")
+    page.wait("all('#concerns li').length >= 5")
     for text in (":4002 is unreachable", ":4003 has clock skew", ":4005 responds slowly",
-                 ":4006 runs an older version", ":4007 runs a version other than 0.1.0",
-                 ":4008 is partitioned"):
+                 ":4007 runs a version other than 0.1.0", ":4008 is partitioned"):
         assert text in page.text("#concerns")
     page.run("all('#concerns button').find(b => b.textContent.includes('clock')).click()")
     assert page.run("return all('.peer.marked').map(p => p.dataset.address)") == ["127.0.0.1:4003"]

@@ -13,7 +13,7 @@ def test_relayed_machines_have_no_made_up_address(page, net, tmp_path):
     servers[0].configure(settings)
     gather(net, *servers)
     for i in range(12):
-        machine(net, f"shop{i + 1}", peer__relay="yes").up()
+        machine(net, f"shop{i + 1}", store__use_relay="yes").up()
     page.open(url)
     page.wait(count(".peer.up", 15))
     page.wait("all('#rows tr').filter(row => row.cells[1].textContent == 'relayed').length == 12")

@@ -132,7 +132,7 @@ def settings(beat, apart):
              "seed.period": 2, "seed.verify_connect": 1 / 4, "seed.verify_reply": 1 / 2,
              "seed.verify_retry": 1 / 8, "seed.dial_back": 1 / 2, "overlay.dial_timeout": 1 / 4,
              "overlay.seed_timeout": 1 / 2, "overlay.repair_max": 1 / 2,
-             "overlay.urgent_interval": 1, "gossip.hole_wait": 1,
+             "overlay.urgent_interval": 1,
              "gossip.lost_after": 60}  # what is behind a cut is not lost
     return {**{key: f"{int(beat * of * 1000)}ms" for key, of in beats.items()},
             # Nothing is forgotten while this lasts.

@@ -95,11 +95,11 @@ def test_machines_without_an_agent_fail_and_take_no_trial(net, released):  # noq
     old = add_machine(fleet, "a")
     old.up(program=str(released / "bin" / "peer"))
     old.start_agent(wait=False)
-    wait_until(lambda: "too old" in old.agent.err() and old.listen in net.known(), 30)
+    wait_until(lambda: "upgrade and restart it" in old.agent.err()
+               and old.listen in net.known(), 30)
     fleet.first.stop_agent()
     fleet.release("1").expect("1 no-agent no-agent applied")
     fleet.status().expect("1 no-agent no-agent applied")
-    wait_until(lambda: old.stored("release") == fleet.first.stored("release"), 30)
     assert old.deploy("status").returncode == 69
 
 

@@ -59,7 +59,7 @@ def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: 
     alpha, shop = site.hosts
     alpha.boot()
     shop.process = shop.daemon(program=str(released / "bin" / "peer"))
-    shop.start_agent(wait=True)
+    shop.start_agent(wait=False)
     wait_until(lambda: site.machines().summary == "1 applied no-agent", 30)
     site.assert_refused("shop would be left out", "rekey")
 

@@ -113,7 +113,7 @@ def test_daemons_return_without_backoff_and_lose_nothing(net, relay):
     def heard(peer, count):
         return wait_until(lambda: peer.status()["delivered"] == count)
     peers = [member("key0"), member("key1"),
-             member("key2", **{"peer.relay": relay, "peer.name": "last"})]
+             member("key2", **{"store.use_relay": relay, "peer.name": "last"})]
     lost = member("lost")
     wait_until(lambda: all(p.log_has("join ") for p in [*peers, lost]))
     lost.say("send before\n")
@@ -136,7 +136,7 @@ def test_daemons_return_without_backoff_and_lose_nothing(net, relay):
 @pytest.mark.slow
 def test_a_relay_line_does_not_sit_out_its_backoff(net):
     seed = start(net)
-    peer = net.peer(settings=own_key(net, "own") | {"peer.relay": "yes", "peer.name": "shop"})
+    peer = net.peer(settings=own_key(net, "own") | {"store.use_relay": "yes", "peer.name": "shop"})
     wait_until(lambda: seed.status()["count"] == 1)
     net.set_key(NEW)
     switch(seed, NEW)

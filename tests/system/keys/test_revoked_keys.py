@@ -116,7 +116,7 @@ def test_a_dialed_link(net, keep, stage):
 
 @pytest.mark.parametrize("kind, settings", [
     ("Register", {}), ("Get Peer List", {"hooks.member_join": "/bin/true"}),
-    ("Listen", {"peer.relay": "yes", "peer.name": "shop"})], ids=["register", "watch", "line"])
+    ("Listen", {"store.use_relay": "yes", "peer.name": "shop"})], ids=["register", "watch", "line"])
 def test_a_conversation_with_a_seed(net, keep, kind, settings):
     seed, peer = mock_seed(net, keep), net.peer(settings=settings)
     conn, _ = seed.asked(kind)
@@ -224,7 +224,7 @@ def test_relayed_members_lose_nothing_when_the_seeds_revoke_first(net):
     seeds = start_seeds(net, 2)
     old, new = client.membership.key, noise.make_key()
     source, receiver = (
-        net.peer(f"--{role}", stdin=-1, settings={"peer.relay": "yes", "peer.name": role})
+        net.peer(f"--{role}", stdin=-1, settings={"store.use_relay": "yes", "peer.name": role})
         for role in ("send", "receive"))
     wait_until(lambda: sum(seed.status()["relay_lines"] for seed in seeds) == 4, 20)
     source.say("first\n")

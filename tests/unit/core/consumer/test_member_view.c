@@ -49,7 +49,7 @@ TEST(only_differences_are_emitted)
 {
 	for (uint16_t port = 1; port <= 3; port++)
 		member_view_restore(&view, member(port, 7, MEMBER_LISTED));
-	member_view_mark(&view, &member(1, 0, MEMBER_LISTED)->id);
+	member_view_mark(&view, &member(1, 7, MEMBER_LISTED)->id);
 	member_view_apply(&view, member(2, 8, MEMBER_LISTED));
 	member_view_sweep(&view);
 	member_view_apply(&view, member(1, 7, MEMBER_LISTED));

@@ -12,7 +12,7 @@ enum { A = 1, B = 2, C = 4, ALL = 7 };
 static struct {
 	struct registry *seeds[SEEDS];
 	uint64_t starts[SEEDS];
-	unsigned silent, old; /* sets of seeds */
+	unsigned silent;      /* a set of seeds */
 	uint64_t runs[PEERS]; /* that listens at each port; 0: none */
 	bool cut_off;         /* no dial gets through */
 	struct identity dials[PEERS];
@@ -96,18 +96,12 @@ static void kill_peer(unsigned seeds, unsigned port)
 static bool ask(unsigned i)
 {
 	static struct member_record room[MEMBERS_MAX];
-	static struct addr sample[WANT_LIST_MAX];
 	struct msg_get_peer_list q = roster_next_request(w.roster, i);
 	struct msg_peer_list list = { .count = registry_count(w.seeds[i]),
-				      .peers.v = sample,
 				      .incarnation = w.starts[i] };
 	int64_t pause_ms;
 
-	if (w.old >> i & 1)
-		list.peers.n =
-			registry_sample(w.seeds[i], NULL, 0, q.want, sample);
-	else
-		registry_members(w.seeds[i], &q, room, &list);
+	registry_members(w.seeds[i], &q, room, &list);
 	if ((w.silent >> i & 1) == 0 &&
 	    roster_on_seed_reply(w.roster, i, &list, w.now_ms, &pause_ms) ==
 		    ERR_OK)
@@ -380,40 +374,18 @@ STORY(other_seeds_in_the_configuration_are_no_news)
 	AFTER(LONG_MS, "listed 3/1 n;", 3);
 }
 
-STORY(an_old_seed_beside_new_ones_names_no_peer_twice)
+STORY(a_list_without_members_is_an_error_and_no_news)
 {
-	w.old = A;
-	NEXT("", 2);
-	enter(A, 3, 1);
-	NEXT("", 2);
-	enter(B, 3, 1);
-	NEXT("listed 3/1 n;", 3);
-	kill_peer(B, 1);
-	NEXT("dead 1/1 n;", 2);
-	AFTER(LONG_MS, "", 2);
-}
+	struct identity third = peer(3, 1);
+	struct msg_peer_list list = { .count = 1,
+				      .peers = { .v = &third.addr, .n = 1 } };
+	int64_t pause_ms;
 
-STORY(old_seeds_alone_give_addresses)
-{
-	w.old = ALL;
 	NEXT("", 2);
-	enter(A | B, 3, 1);
-	NEXT("listed 3/1 ;", 3);
-	kill_peer(A, 1);
-	NEXT("dead 1/0 ;", 2);
-	restart(ALL);
-	AFTER(LONG_MS, "", 2);
-}
-
-STORY(a_sample_of_a_long_list_tells_of_no_change)
-{
-	w.old = A;
-	for (unsigned port = 3; port < PEERS; port++)
-		enter(A, port, 1);
-	pass(5000);
-	assert_string_equal(buf_text(&w.events), "");
-	assert_in_range(roster_for_each_member(w.roster, NULL, NULL), 1001,
-			1002);
+	assert_int_equal(
+		roster_on_seed_reply(w.roster, 0, &list, w.now_ms, &pause_ms),
+		ERR_VERSION);
+	NEXT("", 2);
 }
 
 STORY(a_lack_of_memory_loses_no_member)
