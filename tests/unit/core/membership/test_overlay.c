@@ -420,8 +420,8 @@ TEST(a_request_from_a_release_before_0_12_is_refused)
 		r = &effect_one(f, EF_VERDICT)->say.peer_reply;
 		assert_int_equal(r->verdict,
 				 linked ? PEER_ACCEPTED : PEER_BUSY);
-		assert_int_equal(r->ages, linked);
-		assert_int_equal(r->inquires, linked);
+		assert_int_equal(r->ages, m.inquires);
+		assert_int_equal(r->inquires, m.inquires);
 		assert_int_equal(r->redirect.n, 0);
 		assert_int_equal(effect_count(f, EF_UNLINK), linked);
 		fixture_free(f);
