@@ -49,7 +49,8 @@ def test_a_daemon_that_cannot_forget_prevents_status_0(net, released):  # noqa: 
     alpha.process = alpha.daemon(program=str(released / "bin" / "peer"))
     alpha.start_agent(wait=True)
     lost.boot()
-    site.wait_applied()
+    # The old daemon gets no link, so the report of lost does not arrive.
+    wait_until(lambda: site.machines().summary == "1 applied no-agent", 30)
     assert "cannot forget lost" in site.exclude("lost").expect("1 applied excluded").stderr
 
 
