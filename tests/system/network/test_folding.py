@@ -29,7 +29,7 @@ def test_a_relayed_link_folds_messages_and_values(net):
         return shop.status()["bytes_in"] - before
 
     office, = gather(net, keyed_machine(net, "office", kind=ValueHost))
-    shop = make_distant(keyed_machine(net, "shop", kind=ValueHost, peer__relay="yes")).up()
+    shop = make_distant(keyed_machine(net, "shop", kind=ValueHost, store__use_relay="yes")).up()
     assert link_kind(office, shop) == "folded"
     values = {}
     # Base64 would take 137,000 bytes. A comparison of the tables may send some values twice.

@@ -87,7 +87,7 @@ def test_a_direct_link_outlasts_the_seeds(net):
     seed, = start_seeds(net)
     web = net.peer("--receive")
     wait_until(lambda: web.address in net.known())
-    shop = net.peer("--send", settings={"peer.relay": "yes"}, stdin=subprocess.PIPE)
+    shop = net.peer("--send", settings={"store.use_relay": "yes"}, stdin=subprocess.PIPE)
     shop.wait_log("relays to this peer")
     shop.say("before\n")
     wait_until(lambda: web.lines() == [b"before"])

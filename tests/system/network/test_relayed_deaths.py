@@ -112,7 +112,8 @@ def test_every_query_bypasses_a_frozen_seed(net):
 @pytest.mark.skipif(not os.access("/dev/net/tun", os.R_OK | os.W_OK), reason="needs /dev/net/tun")
 def test_a_machine_answers_just_after_its_line_has_become_slow(net):
     with shops(net, 1, 1) as (network, (alpha, _, _), (till,)):
-        till.configure({"peer.relay": "yes", "liveness.interval": "1m", "liveness.timeout": "3m"})
+        till.configure({"store.use_relay": "yes", "liveness.interval": "1m",
+                        "liveness.timeout": "3m"})
         till.up()
         wait_until(lambda: all_answer(alpha, 4), 30)
         network.delay_line(till.number, 1000, 0)

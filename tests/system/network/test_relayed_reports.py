@@ -25,7 +25,7 @@ def wrong(host, *options):
 
 
 def test_a_relayed_machine_is_shown_by_its_name(net, server):
-    shop = machine(net, "shop", peer__relay="yes")
+    shop = machine(net, "shop", store__use_relay="yes")
     assert "offers to relay" in text(shop, "doctor")
     shop.up().wait_status(relayed=1, relay_lines=1)
     server.wait_status(relayed=0, relay_lines=0, neighbors=1)
@@ -47,8 +47,8 @@ def test_a_relayed_machine_is_shown_by_its_name(net, server):
 def test_doctor_names_a_seed_without_a_line(net, limit, finding):
     net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
     net.start_seeds(1, seed__max_relayed=limit)
-    machine(net, "first", peer__relay="yes").up(wait=False).wait_status(relay_lines=limit)
-    shop = machine(net, "shop", peer__relay="yes").up(wait=False)
+    machine(net, "first", store__use_relay="yes").up(wait=False).wait_status(relay_lines=limit)
+    shop = machine(net, "shop", store__use_relay="yes").up(wait=False)
     shop.wait_status(relayed=1, relay_lines=0)
     assert any(line.startswith("seed ") and finding in line for line in wrong(shop))
 

@@ -33,7 +33,7 @@ def wait_all_answer(hosts):
 
 def fleet(net, *names, **settings):
     """Starts machines, of which the shops are relayed."""
-    hosts = [machine(net, name, ValueHost, peer__relay="yes" if "shop" in name else "no",
+    hosts = [machine(net, name, ValueHost, store__use_relay="yes" if "shop" in name else "no",
                      **settings).up() for name in names]
     for host in hosts:
         host.wait_status(machines=len(hosts), values_complete=1)
@@ -83,7 +83,7 @@ def test_key_rotation_keeps_machines_and_excludes_the_old_key(net):
         wait_all_answer(hosts)
     wait_until(lambda: seed.log_text().count("line ended") >= 2, 10, "the old lines end")
     wait_all_answer(hosts)
-    excluded = machine(net, "shop3", peer__relay="yes")
+    excluded = machine(net, "shop3", store__use_relay="yes")
     excluded.configure(excluded.key_file("old", old))
     excluded.up(wait=False, expect=None).process.wait_log("does not relay.*key")
     assert seed.status()["relay_lines"] == 2

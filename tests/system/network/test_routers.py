@@ -1,4 +1,4 @@
-"""`relay = auto` behind real masquerading routers."""
+"""`use_relay = auto` behind real masquerading routers."""
 
 import hosts
 import pytest
