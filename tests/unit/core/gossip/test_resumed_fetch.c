@@ -101,6 +101,32 @@ TEST(such_a_hole_waits_for_a_silent_neighbor_and_for_a_lost_one)
 	play_all(f, "lost a51-52");
 }
 
+/* The first audit begins with the link, before the run's ages arrive. The
+ * neighbor has not evicted the messages, so it may still receive them. */
+TEST(a_hole_in_a_run_that_a_neighbor_knows_waits_for_lost_after)
+{
+	struct identity a = other_run(1);
+	struct range r[2] = { { a, 1, 50 }, { a, 53, 60 } };
+	struct fixture *f = fixture_away(r, 2, 0);
+	struct ledger ledger = { .emit = transcribe, .runs_max = 10 };
+	struct cursor c = { .put = put_into_ledger,
+			    .ctx = &ledger,
+			    .since_ms = START_MS };
+
+	transcript[0] = '\0';
+	for (size_t i = 0; i < COUNT_OF(r); i++)
+		assert_true(ledger_restore_range(&ledger, &r[i]));
+	hear_stamp(f, 60, -5000, 0);
+	(void)loses_within(f, LOST_AFTER_MS / 2);
+	assert_false(node_read(f->node, f->now, &c));
+	assert_transcript("");
+	(void)loses_within(f, LOST_AFTER_MS);
+	assert_false(node_read(f->node, f->now, &c));
+	assert_transcript("<a51-52");
+	ledger_free(&ledger);
+	fixture_free(f);
+}
+
 TEST(a_hole_beyond_the_ages_of_all_neighbors_is_lost)
 {
 	struct identity a = other_run(1);
@@ -108,7 +134,8 @@ TEST(a_hole_beyond_the_ages_of_all_neighbors_is_lost)
 	struct fixture *f = fixture_away(r, 2, 0);
 
 	hear_stamp(f, 40, -5000, 0);
-	assert_true(loses_within(f, LOST_AFTER_MS + AUDITS_MS));
+	assert_false(loses_within(f, LOST_AFTER_MS / 2));
+	assert_true(loses_within(f, LOST_AFTER_MS));
 	play_all(f, "lost a51-52");
 }
 
