@@ -57,6 +57,12 @@ def test_a_command_is_refused_without_waiting(machine, status, command):
     assert heard == {"Follow"}
 
 
+def test_doctor_says_why_the_commands_fail(machine):
+    with old_daemon(machine):
+        done = machine.run("doctor")
+    assert done.returncode == 10 and f"wrong  daemon: {TOO_OLD}\n" in done.stdout.decode()
+
+
 def test_the_library_does_not_start(machine, seedpeer, monkeypatch):
     monkeypatch.chdir(machine.directory)
     with old_daemon(machine) as heard, pytest.raises(OSError, match=TOO_OLD) as raised:
