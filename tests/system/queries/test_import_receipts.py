@@ -46,9 +46,9 @@ def confirm(host, count, *options):
                     input=as_import({f"k.{n:05}": "x" for n in range(count)})).returncode
 
 
-def delegate(host, count, flags, wait):
+def delegate(host, count, flags, wait, stamp_bytes=32):
     """Asks through the daemon, as the command does for a user without the key."""
-    stamps = base64_of(b"".join(record(b"k.%05d" % n, bytes(16)) for n in range(count)))
+    stamps = base64_of(b"".join(record(b"k.%05d" % n, bytes(stamp_bytes)) for n in range(count)))
     deadline = int(1000 * (time.clock_gettime(time.CLOCK_BOOTTIME) + wait))
     command = f"relay flags {flags}\n{deadline}\n1\n0\nrole=far\n\n{stamps}"
     with socket.socket(socket.AF_UNIX) as control, control.makefile() as answer:
@@ -56,6 +56,13 @@ def delegate(host, count, flags, wait):
         control.connect(str(host.directory / "run" / f"peer-{host.port}.sock"))
         control.sendall(json.dumps({"command": command}).encode() + b"\n")
         return json.loads(answer.readline())["status"]
+
+
+@pytest.mark.parametrize("stamp_bytes, status", [(16, 1), (31, 1), (32, 0), (33, 0)])
+def test_a_delegated_stamp_needs_an_id_and_a_digest(net, stamp_bytes, status):
+    host, looks = receiver(net, lambda n: True)
+    assert delegate(host, 1, "w", 60, stamp_bytes) == status
+    assert bool(looks) == (status == 0)
 
 
 @pytest.mark.slow
