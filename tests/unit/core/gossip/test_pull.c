@@ -447,6 +447,7 @@ TEST(a_peer_that_only_publishes_reports_no_hole)
 	f->node->g.guarantee.sends_only = true;
 	play(f, "0 sends a5 a7 a9");
 	assert_false(loses_within(f, LOST_AFTER_MS / 2));
+	assert_non_null(f->node->g.audit.runs); /* the holes are still open */
 	play(f, "1 sends a6; sent 0");
 	assert_false(loses_within(f, 2 * LOST_AFTER_MS));
 	assert_null(f->node->g.audit.runs);

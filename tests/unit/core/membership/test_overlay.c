@@ -461,6 +461,7 @@ static unsigned dials_with_reply(const struct msg_peer_reply *r)
 		dial_replies(f, dial_to(f, 1), r);
 		assert_null(any_dial(f));
 		dials++;
+		assert_int_equal(links_count(&f->node->n), 0);
 		while (any_dial(f) == NULL) {
 			assert_true(tick_until(f, EF_SEED, 60000));
 			assert_int_equal(questions(f, q), 1);
