@@ -3,13 +3,14 @@
 import base64
 import contextlib
 import os
+from functools import partial
 
 import client
 import noise
 import pytest
 from machine_helpers import gather, machine
 from net import wait_until
-from post_batches import batch, collected
+from post_batches import answer, batch, collected
 from reserved import ask_price, new_office, post, reserve, start_keyed_seed
 from signing import Signer
 
@@ -48,14 +49,23 @@ class FalseOffice(client.FakePeer, Prover):
     def _add(self, link):
         with contextlib.suppress(OSError):
             link.sock = noise.Accepted(link.sock, client.membership.key)
+        link.recv = partial(self.receive, link)
         return super()._add(link)
+
+    def receive(self, link, timeout):
+        """Returns the next frame in JSON. A bare batch is noted, and gets no answer."""
+        while not (got := link.recv_bytes(timeout))[2].startswith(b"{"):
+            self.data.append(got[2])
+        return client.Frame(*got)
 
     def answer(self, link, got):
         if got.fields.get("prove"):
             self.introduce(link, False, self.who)
         if got.fields.get("queries"):
             link.send_bytes(client.frame({"type": "Liveliness Reply", "nonce": got["nonce"],
-                                          **self.who, "neighbors": 0, "queries": True}))
+                                          **self.who, "neighbors": 0, "queries": True,
+                                          "long_queries": True,
+                                          "posts": got.fields.get("posts", False)}))
         elif got.type == "Query":
             self.data += filter(None, [base64.b64decode(got.fields.get("data", ""))])
             link.send_bytes(client.frame({"type": "Answer", "verdict": "ok"}))
@@ -101,14 +111,14 @@ def test_no_piece_of_a_file_follows_a_false_proof(net):
 
 def offer(office, prover, run):
     """Returns the verdict on a post of the shop, or None if the connection ends."""
-    data = base64.b64encode(batch(run, 0, prover.kind.encode())).decode()
     with client.Conn(office.listen, timeout=60) as conn, contextlib.suppress(client.Ended):
         prover.introduce(conn, True, {"address": "127.0.0.1:1", "incarnation": 1})
-        conn.send_bytes(client.frame({"type": "Liveliness", "nonce": 1, "queries": True}))
+        conn.send_bytes(
+            client.frame({"type": "Liveliness", "nonce": 1, "queries": True, "posts": True}))
         conn.recv()
-        conn.send_bytes(client.frame({"type": "Query", "name": "ping", "within_ms": 60000,
-                                      "data": data, "posts": True}))
-        return conn.recv()["verdict"]
+        conn.send_bytes(client.frame(batch(run, 0, prover.kind.encode())))
+        said = answer(conn)
+        return "ok" if said == (run, 1) else said.partition(":")[0]
     return None
 
 
