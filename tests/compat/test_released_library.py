@@ -1,4 +1,4 @@
-"""C programs and the Python module of a release run with today's library."""
+"""C programs and the Python module of the latest release run with today's library."""
 
 import re
 import shutil
@@ -7,7 +7,6 @@ import sys
 import pytest
 from journal_host import single
 from net import BIN
-from releases import since
 
 # A release's scene `talk` frees one handle before the other has flushed its message. The
 # acknowledgement usually arrives with the first handle's Bye, but nothing waits for it.
@@ -35,38 +34,32 @@ def run_scene(net, mixed, scene):
     assert done.stderr == b"" or (scene == "talk" and UNFLUSHED.fullmatch(done.stderr))
 
 
-@since("0.2.0")
 @pytest.mark.parametrize("scene", ["talk", "slow"])
 def test_a_c_program_sends_and_receives(net, seed, mixed, scene):
     run_scene(net, mixed, scene)
 
 
-@since("0.3.0")
 def test_a_c_program_forks(net, seed, mixed):
     run_scene(net, mixed, "forked")
 
 
-@since("0.3.0")
 def test_a_c_program_uses_tasks(net, mixed):
     net.set_up(1)
     run_scene(net, mixed, "tasks")
 
 
-@since("0.4.0")
 def test_a_c_program_uses_values(net, mixed):
     host = single(net, peer__name="alpha", store__max_values="128K")
     done = net.run(*host.prefix, mixed / "tests/values", timeout=90)
     assert (done.returncode, done.stderr.decode()) == (0, "")
 
 
-@since("0.2.0")
 @pytest.mark.parametrize("scene", ["wrong_setup", "wrong_use"])
 def test_a_c_program_gets_the_same_errors(net, mixed, scene):
     net.set_up(1)
     run_scene(net, mixed, scene)
 
 
-@since("0.2.0")
 def test_the_python_module_passes_its_own_tests(net, released, mixed):
     tests, = (released / "tests/system").rglob("test_python.py")
     done = net.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider",

@@ -1,4 +1,4 @@
-"""upgrade.target needs nothing that 0.11.0 lacks, and takes turns with the target of its manual.
+"""upgrade.target works with the latest release, and takes turns with an installed one of 0.11.0.
 The agent and dpkg are real. The packages are empty; scripts/systemd.sh uses the real ones."""
 
 import os
@@ -10,7 +10,7 @@ import pytest
 from build_helpers import ROOT
 from deploy_fleet import DEPLOY
 from deploy_solo import Solo
-from releases import only
+from releases import build_release
 
 pytestmark = pytest.mark.skipif(not shutil.which("dpkg-deb"), reason="no dpkg here")
 LIBRARIES = ["libseedpeer0", "libseedpeer-dev", "python3-seedpeer"]
@@ -46,7 +46,6 @@ def pack_release(folder, version):
     return packages
 
 
-@only("0.11.0")
 @pytest.mark.parametrize("is_old", [True, False], ids=["old agent", "new agent"])
 def test_both_targets_upgrade_restore_and_go_back(net, released, monkeypatch, is_old):
     def push(text, source, summary="0 applied"):
@@ -57,8 +56,8 @@ def test_both_targets_upgrade_restore_and_go_back(net, released, monkeypatch, is
         return run("dpkg-query", "-Wf", "${Version}")
 
     today = (ROOT / "packaging/deploy/upgrade.target").read_text()
-    earlier = re.search(r"cat upgrade.target\n((?:    \w.*\n)+)",
-                        (released / "docs/rollouts.md").read_text(encoding="utf-8"))[1]
+    manual = (build_release("0.11.0") / "docs/rollouts.md").read_text(encoding="utf-8")
+    earlier = re.search(r"cat upgrade.target\n((?:    \w.*\n)+)", manual)[1]
     isolate_dpkg(net.directory, monkeypatch)
     one, two, damaged = (pack_release(net.directory, version) for version in "123")
     (damaged / "python3-seedpeer_3_all.deb").write_text("the last package is cut short")

@@ -51,6 +51,10 @@ class DeployHost(JournalHost):
         assert done.returncode == 0, done.stderr
         return self
 
+    def install(self, released=None):
+        self.deploy_program = str(released / "bin/deploy") if released else DEPLOY
+        return super().install(released)
+
     def argv(self, *words):
         return ["env", "-C", self.name, self.deploy_program, "-c", "config.ini", *map(str, words)]
 
@@ -151,6 +155,14 @@ class DeployFleet:
 
     def read(self, name):
         return [host.read(name) for host in self.hosts]
+
+    def switch(self, host, released=None):
+        """Restarts a machine with the programs of that release, or of this version."""
+        self.power_off(host)
+        self.power_on(host.install(released))
+        for other in self.hosts:
+            other.wait_agent(host)
+            host.wait_agent(other)
 
     def power_off(self, host):
         host.stop_agent()

@@ -4,9 +4,10 @@
     lost(old, new)          what a script would miss in a JSON value
     lost_lines(old, new)    the same for lines of text or of JSON
     settings(text)          what --print-config says, as {"section.key": value}
+    lost_settings(old, new) the settings that have changed their value
 
 Two fixtures, for a conftest.py: `released` builds the old version, `releases` is a Releases.
-A test that uses them runs once for each release, unless only(), since() or before() marks it.
+A test that uses them runs with the latest release, unless only() or since() marks it.
 """
 
 import functools
@@ -23,6 +24,8 @@ HISTORY_IS_MISSING = 3
 
 VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0",
             "0.10.0", "0.11.0", "0.12.0", "0.13.0", "0.14.0", "0.15.0", "0.16.0"]
+LATEST = VERSIONS[-1]
+BRIDGE = "0.16.0"  # the last release that works with all earlier ones
 OLD, NEW = "released", "this"
 PROSE = ("text", "help", "error")
 
@@ -60,8 +63,7 @@ class Releases:
         return self.net.run(self.program(version, name), *options, **how)
 
     def full_help(self, version, name):
-        """Returns --help with a row for every option. Since 0.13.0, it only lists those that
-        are tasks."""
+        """Returns --help with a row for every option, including those that it lists as tasks."""
         text = self.run(version, name, "--help").stdout.decode()
         for usage in re.findall(r"^  (\w.*?)  ", text, re.M):
             option = rf"--{usage.split()[0]}\b"
@@ -74,33 +76,32 @@ class Releases:
 
 
 def only(*versions):
-    """Marks a test that applies only to these releases."""
+    """Marks a test that runs with each of these releases."""
     return pytest.mark.parametrize("released", versions, indirect=True)
 
 
 def since(version):
-    """Marks a test of a feature that came with this release."""
+    """Marks a test of what this release and all later ones have stored."""
     return only(*VERSIONS[VERSIONS.index(version):])
-
-
-def before(version):
-    """Marks a test of the releases that lack a feature of this one."""
-    return only(*VERSIONS[:VERSIONS.index(version)])
 
 
 @functools.cache
 def build_release(version):
-    return subprocess.run([SCRIPT, version], capture_output=True, text=True)
-
-
-@pytest.fixture(scope="session", params=VERSIONS)
-def released(request):
-    """The source of a release, with its programs in bin/. The directory's name is the version."""
-    done = build_release(request.param)
+    """Returns the source of a release, with its programs in bin/. Its name is the version."""
+    done = subprocess.run([SCRIPT, version], capture_output=True, text=True)
     if done.returncode == HISTORY_IS_MISSING:
         pytest.skip(done.stderr.strip())
     assert done.returncode == 0, done.stderr
     return Path(done.stdout.strip())
+
+
+def peer_of(released):
+    return str(released / "bin/peer")
+
+
+@pytest.fixture(scope="session", params=[LATEST])
+def released(request):
+    return build_release(request.param)
 
 
 @pytest.fixture
@@ -156,3 +157,22 @@ def settings(text):
         elif section and (found := re.fullmatch(r"#?([\w-]+) =(?: (.*))?", line)):
             out[f"{section}.{found[1]}"] = found[2] or ""
     return out
+
+
+def told(done):
+    """Returns the settings that a successful --print-config has printed."""
+    assert done.returncode == 0, done.stderr.decode()
+    return settings(done.stdout.decode())
+
+
+def lost_settings(old, new, chosen=()):
+    """Returns the old and the new value of each setting that differs, given the `chosen` keys.
+    A retired key must have passed its value to its successor, if it has one."""
+    old = dict(old)
+    old.pop("gossip.hole_wait", None)
+    old.pop("queries.relay", None)  # a printed stand-in, which repeats store.use_relay
+    if "peer.relay" in old:
+        old.setdefault("store.use_relay", old.pop("peer.relay"))
+    if old.get("store.max_age") == "168h" and "store.max_age" not in chosen:
+        old["store.max_age"] = "720h"  # the default of releases before 0.9.0
+    return {key: (value, new.get(key)) for key, value in old.items() if new.get(key) != value}

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES, LocalHost
-from net import PEER, SLOW, free_port, wait_until
+from net import SLOW, free_port, wait_until
 
 QUEUED = "queued on this machine"
 UNSAVED = "not on this machine's disk"
@@ -131,7 +131,7 @@ class JournalHost(LocalHost):
             assert actual() == expected
 
     def run(self, *options, **how):
-        return self.net.run(*self.prefix, PEER, *options, timeout=100, **how)
+        return self.net.run(*self.prefix, self.peer_program, *options, timeout=100, **how)
 
     def send(self, lines, status=0, wait=1):
         """Publishes through the daemon, checks the exit status and returns stderr."""

@@ -53,6 +53,8 @@ def ask_status(path):
 
 
 class LocalHost:
+    peer_program = PEER
+
     def __init__(self, net, listen, name="host", prefix=()):
         """prefix: the command that enters the host's network namespace."""
         self.net, self.listen = net, listen
@@ -67,6 +69,11 @@ class LocalHost:
     def configure(self, settings):
         self.settings.update(settings)
         self.write_config("config.ini", self.settings)
+
+    def install(self, released=None):
+        """Commands and the next daemon are now those of that release, or of this version."""
+        self.peer_program = str(released / "bin/peer") if released else PEER
+        return self
 
     def write_config(self, name, settings):
         entries = ["[{}]\n{} = {}\n".format(*key.split("."), value)
@@ -88,8 +95,9 @@ class LocalHost:
             argv = OBEY_FILE_MODES + argv
         return self.net.start(self.prefix + argv, name, env=env, **how)
 
-    def daemon(self, *options, wait=True, program=PEER, **how):
-        daemon = self.start([program, "--log-dir", "logs", *options], "daemon", **how)
+    def daemon(self, *options, wait=True, program=None, **how):
+        argv = [program or self.peer_program, "--log-dir", "logs", *options]
+        daemon = self.start(argv, "daemon", **how)
         daemon.address = self.listen
         daemon.log_path = self.directory / "logs" / "clients" / f"output_{self.port}.log"
         if wait:
@@ -97,7 +105,7 @@ class LocalHost:
         return daemon
 
     def pipeline(self, *options, **how):
-        return self.start([PEER, *options], "pipeline", stdin=PIPE, **how)
+        return self.start([self.peer_program, *options], "pipeline", stdin=PIPE, **how)
 
     def chat(self, kind, wait=LONG_WAIT, **how):
         """A "pipeline" or "library" program that publishes its stdin and prints all else."""
@@ -108,7 +116,7 @@ class LocalHost:
 
     def ask(self, *options):
         """The JSON objects that `peer` prints with these options; none if it fails."""
-        done = self.net.run(*self.prefix, PEER, "--json", *options)
+        done = self.net.run(*self.prefix, self.peer_program, "--json", *options)
         return [] if done.returncode else list(map(json.loads, done.stdout.splitlines()))
 
     def status(self):

@@ -1,4 +1,4 @@
-"""Generated command lines give the same options as with the parsers of 0.5.0 and later.
+"""Generated command lines give the same options as with the parser of the latest release.
 
 A seeded sample runs by default. With ALL_COMMAND_LINES=1, every task gets every set of up to four
 options, which takes some minutes."""
@@ -11,22 +11,22 @@ from functools import partial
 
 import pytest
 from build_helpers import CC, ROOT, built_once, once
-from releases import VERSIONS, since
 
-pytestmark = [pytest.mark.slow, once, since("0.5.0")]
+pytestmark = once
 ALL = bool(os.environ.get("ALL_COMMAND_LINES"))
 
 TASKS = ["", "get k", "put k v", "put k", "put", "delete k", "values a.>", "applied a.>", "send",
          "send x", "receive", "members", "forget a b", "query q", "query q x", "to peers", "doctor",
          "list", "map", "trace", "init h", "join f", "genkey", "check", "print-config"]
-TASKS_SINCE_0_6 = ["upload p", "download n p", "files", "status", "why a",
-                   "query q --await-restart"]
+WORD_TASKS = ["upload p", "download n p", "files", "status", "why a", "query q --await-restart"]
 OWNERS = "get,put,delete,values,applied,send,forget a,query q,to 5001,trace,init".split(",")
 OTHERS = """default d,matching,receive,topic t,file f,ttl 1h,count 2,ordered,since-last,members,\
 follow,batch 3,no-cancel,confirm,tag a=b,machine m,all,expect 4,json,wait 5,doctor,list,map,join f,\
 update,genkey,config c,set a.b=c,check,print-config,listen h:1,advertise h:2,log-dir d,\
 log-level warn,no-color,help,version""".split(",")
 OPTIONS = [f"--{option}".split() for option in OWNERS + OTHERS]
+# Abbreviations that fit several options, and that 0.16.0 accepts.
+RESERVED = set("t j v p pr g ge d de ma a fo n no no- no-c con conf confi h he e ex".split())
 ODD = ["", "0", "-", "--", "-5", ">", "a.*", "a b", "c=d", "abcdef", "send x", "5001", "-h", "-V",
        "-cf", "-check", "--trace=abcdef", "9223372036854775808", "status", "help", "why",
        *["to", "send"] * 4, *(task.split()[0] for task in TASKS[1:])]
@@ -64,12 +64,6 @@ def parsers(released, tmp_path):
     return partial(parse, old), partial(parse, new)
 
 
-def share(released):
-    """Returns the part of the sample that a release gets. The latest one gets all, and has itself
-    passed all of it against its predecessors."""
-    return 1 if ALL or released.name == VERSIONS[-1] else 0.1
-
-
 def option_sets(rng, samples):
     for n in range(5):
         if ALL or n < 3:
@@ -92,19 +86,30 @@ def odd_line(rng, tasks):
     return [program, *itertools.chain(*parts)]
 
 
-def test_each_task_accepts_the_same_options_also_as_a_word(parsers, released):
+def has_upgrade_step(line, was, now):
+    """Returns whether CHANGELOG.md announces that this line has changed its meaning."""
+    names = [word[2:].partition("=")[0] for word in line if word.startswith("--")]
+
+    def has(option):
+        return any(name and option.startswith(name) for name in names)
+
+    if not RESERVED.isdisjoint(names) or ("upload" in line and has("applied")):
+        return True
+    ignored_update = "update=1" in was and "init=1" not in was and "join=" not in was
+    return now == "refused" and (ignored_update or (line[0] == "seed" and has("advertise")))
+
+
+def test_each_task_accepts_the_same_options_also_as_a_word(parsers):
     old, new = parsers
     rng, total, accepted = random.Random(1), 0, 0
     owners = {option[0] for option in OPTIONS[:len(OWNERS)]}
     for task in TASKS:
         first = f"--{task}".split() if task else []
         lines = [["peer", *first, *itertools.chain(*options)]
-                 for options in option_sets(rng, int(2000 * share(released)))]
+                 for options in option_sets(rng, 2000)]
         words = {}
         for line, was, now in zip(lines, old(lines), new(lines)):
-            sets_tags = "--tag" in line and ("--init" in line or "--join" in line)
-            is_new = sets_tags or now in ("help", "version")
-            assert now == was or (was == "refused" and is_new), line
+            assert now == was or has_upgrade_step(line, was, now), line
             accepted += was != "refused"
             if task and owners.isdisjoint(line[2:]):
                 words[("peer", line[1][2:], *line[2:])] = now
@@ -115,16 +120,15 @@ def test_each_task_accepts_the_same_options_also_as_a_word(parsers, released):
     assert accepted > total / 25
 
 
-def test_odd_lines_that_were_accepted_mean_the_same(parsers, released):
+def test_odd_lines_that_were_accepted_mean_the_same(parsers):
     old, new = parsers
     rng = random.Random(1)
-    tasks = TASKS if released.name == "0.5.0" else TASKS + TASKS_SINCE_0_6
-    count = 1000000 if ALL else int(100000 * share(released))
+    tasks = TASKS + WORD_TASKS
+    count = 1000000 if ALL else 100000
     lines = [odd_line(rng, tasks) for _ in range(count)]
     accepted = [(line, was) for line, was in zip(lines, old(lines)) if was != "refused"]
     meanings = new([line for line, _ in accepted])
     print(f"{len(lines)} lines, {len(accepted)} accepted")
     assert len(accepted) > len(lines) / 10
-    # A final --help is no longer the name of a machine, a daemon or a join file.
-    assert [(line, was, now) for (line, was), now in zip(accepted, meanings)
-            if was != now and (line[-1], now) != ("--help", "help")][:5] == []
+    changed = [(line, was, now) for (line, was), now in zip(accepted, meanings) if was != now]
+    assert [change for change in changed if not has_upgrade_step(*change)][:5] == []

@@ -44,6 +44,7 @@ def live_through(peer, fake):
     speak("/wD+", encoding="base64")
     fake.seq += 2
     speak("after a gap")
+    link.send("Have", ranges=[[fake.address, fake.incarnation, 1, fake.seq]])
     asked = link.wait("getData", T, lambda got: got.fields.get("ranges"))
     link.send("Not Found", ranges=asked["ranges"])
     wait_until(lambda: len(peer.lines()) == 4, 30, "three messages and a gap")
@@ -63,8 +64,8 @@ def logged(daemon):
 
 
 def test_hooks_readers_and_logs_are_told_the_same(net, releases):
-    net.set_up(2, gossip__hole_wait=ms(100), gossip__lost_after=ms(200), gossip__ask_max=ms(100),
-               gossip__ask_after=ms(30), overlay__report_delay=0, log__format="json")
+    net.set_up(2, gossip__lost_after=ms(200), gossip__ask_max=ms(100), gossip__ask_after=ms(30),
+               overlay__report_delay=0, log__format="json")
     seeds = [releases.seed(OLD, 0), releases.seed(NEW, 1)]
     peers = [start(releases, OLD, "node2"), start(releases, NEW, "node1")]
     with ThreadPoolExecutor() as pool:

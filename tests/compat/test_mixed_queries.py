@@ -1,15 +1,17 @@
-"""Receipts, queries and senders work between the libraries and daemons of either version."""
+"""Queries, receipts and rollouts between the programs of the latest release and of this version."""
 
 import json
 import sys
 import tempfile
 
 import pytest
-from net import wait_until
-from releases import NEW, OLD, since
+from machine_helpers import gather, machine, ping, switch_off, verdicts
+from net import PEER, wait_until
+from releases import NEW, OLD, peer_of
+from rollout_helpers import Command, fleet, with_hook
+from ttl_helpers import HOUR_MS, read, send
 from value_host import ValueHost
 
-pytestmark = since("0.9.0")
 BOTH_WAYS = pytest.mark.parametrize("one, other", [(OLD, NEW), (NEW, OLD)])
 
 
@@ -74,12 +76,43 @@ def test_serve_answers_a_daemon_of_the_other_version(net, seed, releases, one, o
         program.kill()
 
 
-@BOTH_WAYS
-def test_a_sender_keeps_its_number(net, seed, releases, one, other):
-    publish = "peer.publish('sold', sender='till', number=7).repeated"
-    start(net, releases, NEW, "office")
-    till = start(net, releases, one, "till")
-    assert not evaluate(till, releases, one, publish)
-    till.down()
-    till.up(program=releases.program(other, "peer"))
-    assert evaluate(till, releases, other, f"[peer.last_number('till'), {publish}]") == [7, True]
+def start_old(net, released, **settings):
+    old = machine(net, "old", **settings).up(program=peer_of(released))
+    wait_until(lambda: old.listen in net.known(), what="the seed lists it")
+    return old
+
+
+def test_either_version_confirms_values_answers_no_cancel_and_keeps_a_ttl(net, released):
+    net.start_seeds(1)
+    query = {"queries__q": "true"}
+    old, new = start_old(net, released, **query), machine(net, "new", **query).up()
+    new.wait_status(neighbors=1)
+    wait_until(lambda: len(net.known()) == 2)
+    for host, asker in (old, PEER), (new, peer_of(released)):
+        for options in ["--put", "k", "v", "--confirm"], ["--query", "q", "--no-cancel"]:
+            done = net.run(*host.prefix, asker, *options, "--expect", "1", "--json")
+            assert verdicts(done) == (0, ["new ok", "old ok"])
+    send(old, "--ttl", "1ms", "stale")
+    send(old, "--ttl", "1h", "fresh")
+    assert read(new, 1) == [("fresh", HOUR_MS)]
+
+
+def test_all_finds_old_members_without_seeds(net, released):
+    seed, = net.start_seeds(1)
+    a, b, c = gather(net, *(machine(net, name) for name in "abc"))
+    start_old(net, released).wait_status(neighbors=3)
+    switch_off(net, c)
+    expected = (1, ["a ok", "b ok", "c absent", "old ok"])
+    assert ping(a, "--all") == expected
+    seed.kill()
+    assert ping(a, "--all") == expected
+
+
+def test_a_released_daemon_takes_part_in_a_rollout(net, released):
+    new, = fleet(net, new={})
+    old = with_hook(net, "old").up(program=peer_of(released))
+    wait_until(lambda: old.listen in net.known(), what="the seed lists it")
+    for i, (host, has_key) in enumerate([(new, True), (new, False), (old, True), (old, False)]):
+        for options in ["--put", "app.k", str(i)], ["app.k"], [], ["--delete", "app.k"]:
+            assert Command(host, has_key, "--applied", "--json", *options).end() == (
+                0, ["new applied", "old applied"])

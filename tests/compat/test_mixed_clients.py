@@ -1,4 +1,4 @@
-"""Pipelines and libraries of a release use today's daemon, and today's use the release's."""
+"""Pipelines and libraries of the latest release use today's daemon, and the other way round."""
 
 import sys
 from pathlib import Path
@@ -6,10 +6,10 @@ from subprocess import PIPE
 
 import client
 import pytest
+from lone_messages import Scene
 from net import DEADLINE, SLOW, wait_until
-from releases import NEW, OLD, since
+from releases import NEW, OLD, only, peer_of
 
-pytestmark = since("0.2.0")
 LIBRARY_PIPELINE = str(Path(__file__).with_name("library_pipeline.py"))
 
 
@@ -96,3 +96,32 @@ def test_since_last_resumes_from_the_marks_of_either_version(net, releases, vers
         wait_clients(daemon, 1)
         assert releases.run(version, "peer", "--send", "--wait", "60", str(count)).returncode == 0
         assert finish(reader) == [b"%d" % count]
+
+
+@pytest.mark.usefixtures("seedpeer")
+def test_a_released_daemon_takes_the_copy_of_a_message_in_doubt(net, released):
+    scene = Scene(net)
+    scene.crash(reaches_neighbor=False)
+    scene.revive_neighbor()
+    scene.host.up(program=peer_of(released))
+    assert scene.publisher.flush() == "ok"
+    assert scene.finish() == [["lone"], ["lone"]]
+
+
+@only("0.3.0", "0.11.0")
+def test_the_library_of_an_old_wheel_works_beside_the_daemon(net, releases):
+    """No deployment upgrades a wheel. 0.3.0 is the oldest that a daemon serves."""
+    def start_library(*options):
+        return releases.start_as_told([sys.executable, LIBRARY_PIPELINE, "--topic=a", *options],
+                                      "library", stdin=PIPE,
+                                      env={"PYTHONPATH": releases.program(OLD, "lib")})
+
+    net.start_seeds(1)
+    daemon, far = releases.peer(NEW, wait=True), releases.peer(NEW, "--receive")
+    net.wait_connected([daemon, far])
+    reader, sender = start_library("--receive", "--count=1"), start_library("--send")
+    wait_clients(daemon, 2)
+    sender.say("sold\n")
+    finish(sender)
+    assert finish(reader) == wait_until(far.lines) == [b"sold"]
+    assert daemon.status()["published"] == 1

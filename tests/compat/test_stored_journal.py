@@ -1,15 +1,18 @@
-"""Stored journals open in this version, and 0.2.0 leaves them alone."""
+"""The journal of each release opens in this version."""
 
 import errno
 import os
+import sys
 import time
 from pathlib import Path
 
 import pytest
-from journal_host import JournalHost, bulk, overwrite, single
+from journal_host import JournalHost, bulk, overwrite
 from local_host import KEY, OTHER_KEY
-from net import wait_until
-from releases import only, since
+from machine_helpers import switch_off
+from net import BIN, wait_until
+from releases import BRIDGE, build_release, only, peer_of, since
+from ttl_helpers import HOUR_MS, read, send
 
 
 def test_a_version_1_journal_opens(net):
@@ -29,26 +32,11 @@ def test_a_version_1_journal_opens(net):
     assert not list(host.journal.parent.glob("messages.db.*"))
 
 
-@only("0.2.0")
-def test_a_downgrade_leaves_the_journal_for_the_next_upgrade(net, released):
-    def files():
-        return {path: path.read_bytes() for path in host.journal.parent.glob("messages.*")}
-    host = single(net)
-    host.send(["before"])
-    host.process.kill()
-    before = files()
-    host.up(program=str(released / "bin" / "peer")).send(["not journaled"])
-    host.down()
-    assert files() == before
-    assert host.up().texts() == ["before"]
-    assert not list(host.journal.parent.glob("*.bad"))
-
-
 def journal_of(net, released, lines, **settings):
     net.start_seeds(1)
     host = JournalHost(net, log__data="no", **settings)
-    host.up(program=str(released / "bin" / "peer")).send(lines)
-    return host
+    host.install(released).up().send(lines)
+    return host.install()
 
 
 @since("0.4.0")
@@ -59,7 +47,7 @@ def test_a_journal_survives_an_upgrade_and_a_downgrade(net, released):
     host.up().expect(old)
     host.send(new)
     host.down()
-    host.up(program=str(released / "bin" / "peer")).expect(old + new)
+    host.install(released).up().expect(old + new)
     assert host.set_aside() == []
 
 
@@ -72,16 +60,15 @@ def test_a_released_journal_is_converted_whole(net, released):
     host.down()
     assert host.query("PRAGMA page_size") == 4096 and host.set_aside() == []
     assert host.journal.stat().st_mode & 0o777 == 0o600
-    host.up(program=str(released / "bin" / "peer")).expect(lines)
+    host.install(released).up().expect(lines)
     host.down()
-    host.up().send(bulk(1, prefix="new"))
+    host.install().up().send(bulk(1, prefix="new"))
     host.down()
-    refusal = host.up(program=str(released / "bin" / "peer"), wait=False, expect=78).process
+    refusal = host.up(program=peer_of(released), wait=False, expect=78).process
     assert refusal.wait() == 78
     host.up().expect(lines + bulk(1, prefix="new"))
 
 
-@pytest.mark.slow
 @only("0.3.0")
 def test_a_converted_journal_stays_within_its_bound(net, released):
     host = journal_of(net, released, bulk(700), gossip__store_bytes="32M")
@@ -92,7 +79,6 @@ def test_a_converted_journal_stays_within_its_bound(net, released):
     wait_until(lambda: host.journal.stat().st_size < 24 << 20, 30, "free pages are returned")
 
 
-@pytest.mark.slow
 @only("0.3.0")
 def test_a_kill_during_the_conversion_loses_nothing(net, released):
     lines = bulk(3)
@@ -140,12 +126,43 @@ def test_a_released_journal_with_a_newer_key_file_needs_a_seed_in_common(
     port = net.set_up(1)[0].rpartition(":")[2]
     name_seed(before)
     net.set_key(KEY)
-    host = JournalHost(net).up(program=str(released / "bin" / "peer"))
+    host = JournalHost(net).install(released).up()
     assert host.run("--to", str(host.port), "send", "queued").returncode == 0
     host.down()
     name_seed(after)
     net.set_key(KEY if kept else OTHER_KEY)
     os.utime(net.directory / "key", (time.time() + 60,) * 2)
-    host.set()
+    host.install().set()
     host.up().wait_status(journal="ok", store_messages=int(kept))
     assert host.set_aside() == ([] if kept else ["messages.db.foreign-1"])
+
+
+@only("0.3.0")
+def test_a_ttl_counts_in_the_journal_of_a_release_that_knew_none(net, released):
+    net.start_seeds(1)
+    old = JournalHost(net, "old").install(released).up()
+    wait_until(net.known)
+    sender = JournalHost(net, "sender").install(build_release(BRIDGE)).up()
+    sender.wait_status(neighbors=1)
+    send(sender, "--ttl", "1ms", "stale")
+    send(sender, "--ttl", "1h", "fresh")
+    old.wait_status(store_messages=2)
+    switch_off(net, sender, old)
+    assert read(old.install().up(), 1) == [("fresh", HOUR_MS)]
+
+
+@since("0.9.0")
+def test_a_sender_keeps_its_number(net, released):
+    def evaluate(source, expression):
+        script = f"import seedpeer\nwith seedpeer.Peer({{'wait': 60}}) as peer: print({expression})"
+        done = net.run(*host.prefix, sys.executable, "-Bc", script, timeout=90,
+                       env={"PYTHONPATH": str(source / "lib")})
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    publish = "peer.publish('sold', sender='till', number=7).repeated"
+    net.start_seeds(1)
+    host = JournalHost(net).install(released).up()
+    assert evaluate(released / "bin", publish) == b"False\n"
+    host.install().restart()
+    assert evaluate(BIN, f"peer.last_number('till'), {publish}") == b"7 True\n"

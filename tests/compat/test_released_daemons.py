@@ -184,7 +184,6 @@ def test_pages_and_metrics_are_still_there(house, program):
         *old_head, old_text = get(old, path)
         *new_head, new_text = get(new, path)
         assert new_head == old_head == [200, old_head[1]], path
-        old_text = re.sub(r"(?m)^(# TYPE seedpeer_hooks_\w+) untyped$", r"\1 gauge", old_text)
         lines = [line for line in old_text.splitlines() if not line.startswith("# HELP ")]
         assert lines and lost_lines("\n".join(lines), new_text) == [], path
 

@@ -1,29 +1,19 @@
-"""Owned keys behind, after and before a release that knows no signatures."""
+"""The values and owned keys that each release has stored open in this version."""
 
 import json
-import sys
 from pathlib import Path
 
 from deadlines import run_into_deadline
-from journal_host import QUEUED
 from local_host import KEY
 from net import PEER, wait_until
 from owners import CATALOG, GIN, JAM, OFFICE, TEA, entrust, stored_name
-from releases import only
-from value_host import WITH_HOOK, ValueHost, single
-
-UPLOAD = """import os, seedpeer, sys
-with seedpeer.Peer({"wait": 60}) as peer:
-    try:
-        peer.put_file(sys.argv[1], open(os.pipe()[0], "rb"))  # it never ends
-    except PermissionError as error:
-        print(error)
-"""
+from releases import BRIDGE, build_release, only, peer_of, since
+from value_host import WITH_HOOK, ValueHost, answer_as_neighbor, record, single
 
 
 def old_host(net, released, name, **options):
     host = ValueHost(net, name=name, peer__name=name, **options)
-    host.up(program=str(released / "bin/peer"))
+    host.up(program=peer_of(released))
     wait_until(lambda: host.listen in net.known(), what="the seed lists it")
     return host
 
@@ -44,52 +34,74 @@ def notes(host):
     return " ".join(found["text"] for found in host.diagnosis("values"))
 
 
-@only("0.10.0")
-def test_behind_a_released_daemon_a_key_is_unknown_until_its_signature_arrives(net, released):
+def test_a_version_1_file_opens(net):
+    net.set_up(1)
+    net.set_key(KEY)
+    host = ValueHost(net, peer__network="frozen", **WITH_HOOK)
+    host.journal.parent.mkdir(mode=0o700)
+    host.sql(Path(__file__).with_name("values_v1.sql").read_text())
+    assert host.up().rows() == [
+        {"key": "app.binary", "data": "/wE=", "encoding": "base64", "version": 1798257173041,
+         "writer": "alpha"},
+        {"key": "app.text", "data": "1", "version": 1798257172854, "writer": "beta"},
+        {"key": "waiting", "data": "2", "version": 1798257173058, "writer": "alpha"}]
+    host.fails(1, "no such value", "--get", "app.gone")
+    answer_as_neighbor(host)
+    host.wait_runs("waiting 2")
+    assert host.status()["values_file"] == "ok" and host.set_aside() == []
+
+
+def test_stored_signatures_and_doubts_open(net):
+    net.set_up(1)
+    net.set_key(KEY)
+    host = ValueHost(net, peer__network="frozen")
+    host.journal.parent.mkdir(mode=0o700)
+    for name in "values_v1.sql", "values_v1_sealed.sql":
+        host.sql(Path(__file__).with_name(name).read_text())
+    host.journal.with_name("values.unknown").write_text(f"{GIN}\n")
+    check_unknown(host.up(), "get", GIN)
+    net.seed(0)
+    assert new_host(net, "till").rows(f"{OFFICE.name}.>") == [
+        {"key": f"{OFFICE.name}.price.tea", "data": "250", "version": 1798257000000,
+         "writer": "alpha"}]
+
+
+@since("0.4.0")
+def test_values_and_deletions_open(net, released):
     net.start_seeds(1)
-    old, office = old_host(net, released, "old"), new_host(net, "office")
-    entrust(office)
-    office.succeeds("put", TEA, "3", "--confirm")
-    office.down()
-    old.put({GIN: "0"})
-    till = new_host(net, "till")
-    till.wait_status(unknown_values=2)
-    check_unknown(till, "get", TEA)
-    till.fails(1, "no such value", "get", JAM)
-    assert till.succeeds("get", JAM, "--default", "9").stdout == b"9"
-    listed = till.succeeds("values", f"{OFFICE.name}.>")
-    assert listed.stdout == b"" and b"may be stale" in listed.stderr
-    assert till.succeeds("values", "app.>").stderr == b""
-    assert "refused unsigned writes of 2 owned keys" in notes(till)
-    old.down()
-    till.restart()
-    check_unknown(till, "get", TEA, "--default", "9")
-    office.up()
-    till.wait_status(unknown_values=0)
-    assert till.values() == {TEA: "3"} and "unsigned" not in notes(till)
-    wait_until(lambda: not till.journal.with_name("values.unknown").exists())
-    old.up(program=str(released / "bin/peer")).put({GIN: "1", "last": "1"})
-    till.wait_values({TEA: "3", "last": "1"})
-    till.fails(1, "no such value", "get", GIN, "--wait", "60")
+    host = ValueHost(net).install(released).up()
+    host.put({"a": "1", "b": "2", "gone": "x"})
+    host.succeeds("--delete", "gone")
+    rows = host.rows()
+    host.install().restart()
+    assert host.rows() == rows and len(rows) == 2 and host.set_aside() == []
+    answer_as_neighbor(host, record(b"gone", b"stale"), record(b"last", b"3"))
+    host.wait_values({"a": "1", "b": "2", "last": "3"})
 
 
-@only("0.10.0")
-def test_a_released_neighbor_acknowledges_only_ordinary_writes(net, released):
+@since("0.11.0")
+def test_owned_keys_keep_their_signatures(net, released):
     net.start_seeds(1)
-    old, office = old_host(net, released, "old"), new_host(net, "office")
-    entrust(office)
-    assert QUEUED in office.put({TEA: "3"})
-    wait_until(lambda: office.put({"open": "1"}) == "", what="the neighbor acknowledges in time")
-    old.wait_values({TEA: "3", "open": "1"})
-    new_host(net, "till")
-    wait_until(lambda: office.put({TEA: "4"}) == "", what="the till acknowledges in time")
+    office = old_host(net, released, "office")
+    secrets = entrust(office)
+    office.put({TEA: "3"})
+    secrets.unlink()
+    office.restart()
+    new_host(net, "till").wait_values({TEA: "3"})
+    assert office.status()["unknown_values"] == 0 and office.set_aside() == []
 
 
-@only("0.10.0")
-def test_a_released_library_is_refused_before_it_copies(net, released):
-    done = net.run(*single(net).prefix, sys.executable, "-B", "-c", UPLOAD, f"file~{CATALOG}",
-                   env={"PYTHONPATH": str(released / "bin/lib")})
-    assert f"not written: only its owner may change file~{CATALOG}".encode() in done.stdout, done
+@only("0.6.0")
+def test_a_table_that_was_too_small_for_all_file_names_becomes_complete(net, released):
+    net.start_seeds(1)
+    host, old = old_host(net, build_release(BRIDGE), "host"), old_host(net, released, "old")
+    deletion = b'{"key":"file~reports/shop-001/day-%06d.csv","deleted":true}\n'
+    host.succeeds("--put", "--json", input=b"".join(deletion % i for i in range(100_000)))
+    wait_until(lambda: not old.status()["values_complete"], 60, "it refuses records")
+    old.install(released).succeeds("--put", "own", "1")
+    old.install().restart()
+    host.wait_values({"own": "1"})
+    old.wait_status(values_complete=1, values_bytes=host.status()["values_bytes"])
 
 
 @only("0.10.0")
@@ -97,7 +109,8 @@ def test_an_upgrade_drops_unsigned_rows_and_keeps_its_own_writes(net, released):
     net.start_seeds(1)
     till, office = old_host(net, released, "till", **WITH_HOOK), old_host(net, released, "office")
     office.wait_status(neighbors=1, values_complete=1)
-    office.succeeds("upload", "-", CATALOG, "--confirm", input=b"unsigned")
+    office.install(released).succeeds("upload", "-", CATALOG, "--confirm", input=b"unsigned")
+    office.install()
     assert till.succeeds("download", CATALOG, "-").stdout == b"unsigned"
     for key, data in (TEA, "3"), (JAM, "4"), ("open", "1"):
         office.succeeds("put", key, data, "--applied")
@@ -156,7 +169,7 @@ def test_each_upgrade_of_a_lone_machine_without_a_name_adds_to_its_dropped_write
     host = single(net, peer__name="")
     for key in TEA, GIN:
         host.down()
-        host.up(program=str(released / "bin/peer")).put({key: "3"})
+        host.up(program=peer_of(released)).put({key: "3"})
         host.down()
         host.up(program=PEER).process.wait_log("1 of them may exist nowhere else")
     lines = host.journal.with_name("values.dropped").read_text().splitlines()
@@ -165,32 +178,17 @@ def test_each_upgrade_of_a_lone_machine_without_a_name_adds_to_its_dropped_write
 
 
 @only("0.10.0")
-def test_signatures_survive_a_downgrade_that_rewrites_their_rows(net, released):
-    host = single(net, **WITH_HOOK)
-    secrets = entrust(host)
-    host.succeeds("put", TEA, "3", "--applied")
-    secrets.unlink()
-    host.down()
-    host.up(program=str(released / "bin/peer"))
-    wait_until(lambda: host.ask("to", "rerun"))
-    host.wait_runs(f"{TEA} 3", f"{TEA} 3")
-    host.down()
-    host.up(program=PEER)
-    new_host(net, "till").wait_values({TEA: "3"})
-    assert host.status()["unknown_values"] == 0 and host.set_aside() == []
-
-
-@only("0.10.0")
 def test_a_file_returns_whose_row_a_machine_has_replaced(net, released):
     net.start_seeds(1)
-    host, other = old_host(net, released, "host"), new_host(net, "other")
-    other.succeeds("upload", "-", "report", "--confirm", input=b"content")
+    host, other = old_host(net, released, "host"), old_host(net, build_release(BRIDGE), "other")
+    other.wait_status(neighbors=1, values_complete=1)
+    other.install(released).succeeds("upload", "-", "report", "--confirm", input=b"content")
     host.down()
     name = stored_name("report")
     rows = f"SELECT count(*) FROM records WHERE key = '${name}' AND instr(record, 'report')"
     assert host.query(rows) == 1
     host.set(peer__name=name)
-    host.up(program=str(released / "bin/peer"))
+    host.up(program=peer_of(released))
     wait_until(lambda: name in str(host.ask("members", "--all")) and host.status()["neighbors"])
     host.succeeds("put", "later", "1", "--confirm")
     host.down()
@@ -203,18 +201,3 @@ def test_a_file_returns_whose_row_a_machine_has_replaced(net, released):
     assert [row["name"] for row in host.ask("files")] == ["report"]
     host.down()
     assert host.query(rows) == 1 and host.set_aside() == []
-
-
-def test_stored_signatures_and_doubts_open(net):
-    net.set_up(1)
-    net.set_key(KEY)
-    host = ValueHost(net, peer__network="frozen")
-    host.journal.parent.mkdir(mode=0o700)
-    for name in "values_v1.sql", "values_v1_sealed.sql":
-        host.sql(Path(__file__).with_name(name).read_text())
-    host.journal.with_name("values.unknown").write_text(f"{GIN}\n")
-    check_unknown(host.up(), "get", GIN)
-    net.seed(0)
-    assert new_host(net, "till").rows(f"{OFFICE.name}.>") == [
-        {"key": f"{OFFICE.name}.price.tea", "data": "250", "version": 1798257000000,
-         "writer": "alpha"}]

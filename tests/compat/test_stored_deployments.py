@@ -1,24 +1,17 @@
-"""This version reads what a released daemon, deploy agent or command has written."""
+"""This version reads what the deploy agent or command of each release has written."""
 
 import hashlib
 import os
-import re
 import signal
 from pathlib import Path
 
 import pytest
-from deploy_fleet import DEPLOY, DeployFleet
+from deploy_fleet import DEPLOY
 from deploy_operator import signal_family
 from deploy_reboots import Systemd
 from deploy_solo import Release, Solo, entry, folder
-from file_fleet import content_id, contents
-from machine_helpers import machine
-from net import PEER, SEED, SLOW, wait_until
-from releases import OLD, since
-from value_host import ValueHost, single
-
-pytestmark = pytest.mark.slow
-DAY = 86400
+from net import SLOW, wait_until
+from releases import since
 
 
 def switch_agent(host, program):
@@ -29,21 +22,17 @@ def switch_agent(host, program):
     host.deploy_program = DEPLOY
 
 
-@since("0.7.0")
-def test_a_forgotten_machine_can_be_forgotten_again(net, releases):
-    def forget(name):
-        return net.run(SEED, "-c", str(net.config), *net.options({}), "--to", "forget", name)
-    net.set_up(1)
-    settings = {"seed.state_dir": "seeds"}
-    seed = releases.seed(OLD, 0, settings=settings)
-    net.start = releases.start_as_told
-    gone = machine(net, "gone").up()
-    wait_until(lambda: gone.listen in net.known())
-    gone.down()
-    assert forget("gone").returncode == 0
-    assert seed.ends() == 0
-    net.seed(0, settings=settings)
-    assert [forget(name).returncode for name in ("gone", "typo")] == [0, 2]
+@since("0.6.0")
+def test_an_installed_release_stays_installed(net, released):
+    solo = Solo(net)
+    solo.switch(solo.first, released)
+    target = solo.target("app", reload=solo.note("reloaded"))
+    solo.applies(target, "1")
+    solo.switch(solo.first)
+    solo.wait_status("0 applied")
+    assert (solo.app.read_text(), solo.notes()) == ("1", "reloaded")
+    solo.applies(target, "2")
+    assert (solo.app.read_text(), solo.notes()) == ("2", "reloaded reloaded")
 
 
 @since("0.7.0")
@@ -58,17 +47,6 @@ def test_a_rewritten_target_keeps_its_meaning_and_its_hash(net, released):
     folder(solo.app, data="rows")
     solo.applies(bundle)
     assert (solo.notes(), (solo.app / "data").read_text()) == ("checked", "rows")
-
-
-@pytest.mark.hosts
-@since("0.7.0")
-def test_the_progress_of_a_released_agent_extends_the_wait(net, released):
-    slow = {"store__keep_files": "none", "store__files_rate": "256K"}
-    fleet = DeployFleet(net, "a", "b", settings={"b": slow})
-    switch_agent(fleet.hosts[1], released / "bin/deploy")
-    source = fleet.work / "large"
-    source.write_bytes(os.urandom(int(5e6 * SLOW)))  # twice the wait, at that rate
-    fleet.push(fleet.target("app"), source, "--machine=b", "--wait", 10 * SLOW).expect("0 applied")
 
 
 @since("0.7.0")
@@ -124,16 +102,6 @@ def test_the_index_of_an_interrupted_attempt_restores_the_old_files(net, release
         "page": "1", "old": "1", "data": "rows", **not_marked_as_added}
 
 
-@since("0.7.0")
-def test_an_encoded_name_means_the_same_file(net, released):
-    host, name = single(net), "price list é.pdf"
-    done = net.run(*host.prefix, str(released / "bin/peer"), "upload", "-", name, input=b"data")
-    assert done.returncode == 0, done.stderr
-    assert [row["name"] for row in host.ask("files")] == [name]
-    host.succeeds("download", name)
-    assert (host.directory / name).read_bytes() == b"data"
-
-
 @pytest.mark.hosts
 @since("0.8.0")
 def test_each_version_resumes_what_the_other_left_at_a_reboot(net, released):
@@ -158,41 +126,3 @@ def test_each_version_resumes_what_the_other_left_at_a_reboot(net, released):
     error = solo.wait_error(bad)
     assert error.startswith("health: ") and error.endswith("; restored")
     assert solo.app.read_text() == "good"
-
-
-@since("0.8.0")
-def test_a_replaced_version_keeps_its_age(net, released, clock):
-    net.start_seeds(1)
-    host = ValueHost(net).up(program=str(released / "bin/peer"))
-    for data in b"first", b"second":
-        host.succeeds("upload", "-", "name", input=data)
-    wait_until(lambda: any(re.search(r"\nreplaced [1-9]", path.read_text())
-                           for path in host.directory.glob("state/files/*.key")))
-    host.down()
-    host.env |= clock.env
-    clock(6 * DAY)
-    assert host.up().succeeds("download", "name", "-", "--previous").stdout == b"first"
-    clock(8 * DAY)
-    wait_until(lambda: [path.name for path in contents(host)] == [content_id(b"second")])
-
-
-@since("0.8.0")
-def test_remembered_addresses_serve_without_a_name_server(net, released, names):
-    """The release also reads a file with more addresses than it would write."""
-    def list_seeds(program, name):
-        net.config.write_text(f"[seeds]\nnode1 = {name}:{port}\n[peer]\nstate_dir = state\n")
-        done = net.run(program, "list", env={**names, "NAME_MOVED": "never"})
-        assert done.returncode == 0, done.stdout + done.stderr
-
-    port = net.start_seeds(1)[0].address.rpartition(":")[2]
-    state = net.directory / "state"
-    state.mkdir(0o700)
-    list_seeds(released / "bin/peer", "moving.test")
-    (state / "addresses-moving.test").rename(state / "addresses-later.test")
-    list_seeds(PEER, "later.test")
-
-    list_seeds(PEER, "nine.test")
-    assert len((state / "addresses-nine.test").read_text().splitlines()) == 1 + 9
-    for path in state.glob("addresses-nine.test*"):
-        path.rename(state / path.name.replace("nine", "never"))
-    list_seeds(released / "bin/peer", "never.test")

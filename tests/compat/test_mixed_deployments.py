@@ -1,0 +1,116 @@
+"""Agents and commands of the latest release work with this version's."""
+
+import hashlib
+import os
+import shutil
+import signal
+
+import pytest
+from deploy_fleet import DEPLOY, DeployFleet
+from deploy_lifeline import ALL_WORK, DIRECT, LifelineSite, firewall
+from deploy_operator import OperatedFleet, signal_family
+from deploy_solo import Solo
+from net import SLOW, wait_until
+from releases import peer_of
+
+
+def test_all_spellings_of_a_target_keep_its_hash_and_reach_an_old_agent(net, released):
+    fleet = Solo(net)
+    host = fleet.first
+    target = fleet.target("app", adopt="True", Reload=fleet.note("reloaded"))
+    target.write_text("; a comment\n" + target.read_text())
+    signers = fleet.signers.read_text()
+    digest = hashlib.sha256(target.read_bytes()).hexdigest()
+    fleet.signers.write_text(signers.replace("*", f"app/{digest}"))
+    assert digest in fleet.signers.read_text()
+    fleet.push(target, fleet.source("1")).expect("0 applied")
+
+    fleet.signers.write_text(signers)
+    host.stop_agent()
+    host.deploy_program = str(released / "bin/deploy")
+    host.start_agent()
+    host.deploy_program = DEPLOY
+    fleet.push(target, fleet.source("2")).expect("0 applied")
+    assert (fleet.app.read_text(), fleet.notes()) == ("2", "reloaded reloaded")
+
+
+def test_either_version_answers_run_and_check_of_the_other(net, released):
+    fleet, old = Solo(net), str(released / "bin/deploy")
+    fleet.first.reload(store__files_quota="1M")  # its remark must disturb neither
+    fleet.first.run("upload", "-", "log", input=bytes(1_000_000))
+    fleet.first.wait_status(quota_of_files_percent=95)
+    for agent, command in (DEPLOY, old), (old, DEPLOY):
+        fleet.first.deploy_program = agent
+        fleet.restart_agent()
+        fleet.first.deploy_program = command
+        fleet.run(fleet.note("ran")).expect("0 ok")
+        assert fleet.first.deploy("check").returncode == 0
+    assert fleet.notes() == "ran ran"
+
+
+@pytest.mark.hosts
+def test_old_seeds_call_back(net, released):
+    with LifelineSite(net, 1, seed_program=str(released / "bin/seed")) as site:
+        alpha, beta, relayed = site.machines
+        alpha.down()
+        beta.down()
+        assert site.probe(relayed) == ALL_WORK
+        relayed.down()
+        beta.up()
+        assert site.probe(beta) == DIRECT
+        site.load(beta, firewall("input"))
+        assert site.probe(beta) == ALL_WORK | {"inbound": False}
+        beta.down()
+        beta.program = peer_of(released)
+        beta.up()
+        assert site.probe(beta) == ALL_WORK | {"inbound": False}
+
+
+def test_an_agent_installs_its_predecessor(net, released):
+    fleet = Solo(net)
+    fleet.first.deploy_program = str(shutil.copy(DEPLOY, fleet.app))
+    fleet.app.chmod(0o755)
+    fleet.restart_agent()
+    fleet.first.deploy_program = DEPLOY
+    fleet.applies(fleet.target("app"), released / "bin/deploy")
+
+
+@pytest.mark.hosts
+def test_the_trial_passes_over_a_released_agent_that_has_not_begun(net, released):
+    fleet = OperatedFleet(net, "a", "b")
+    a, b = fleet.hosts
+    a.stop_agent()
+    a.restart()
+    a.deploy_program = str(released / "bin/deploy")
+    a.start_agent()
+    b.wait_agent(a)
+    run = str(a.ask("--to", str(a.port), "self")[0]["since_ms"])
+    wait_until(lambda: b.stored("progress").get("a", "").endswith(f" {run}"))
+    signal_family(a.agent.pid, signal.SIGSTOP)
+    try:
+        fleet.release("1", "--wait", 10 * SLOW, on=b).expect("1 no-answer applied")
+    finally:
+        signal_family(a.agent.pid, signal.SIGCONT)
+
+
+@pytest.mark.hosts
+def test_a_fleet_takes_pushes_while_it_is_upgraded_machine_by_machine(net, released):
+    fleet = OperatedFleet(net, "a", "b")
+    for host in fleet.hosts:
+        fleet.switch(host, released)
+    for step, upgraded in enumerate(fleet.hosts):
+        fleet.switch(upgraded)
+        for operator in fleet.hosts:
+            text = f"{step} {operator.name}"
+            fleet.release(text, "--all", on=operator).expect("0 applied applied")
+            assert fleet.read("app") == [text, text]
+
+
+@pytest.mark.hosts
+def test_the_progress_of_a_released_agent_extends_the_wait(net, released):
+    slow = {"store__keep_files": "none", "store__files_rate": "256K"}
+    fleet = DeployFleet(net, "a", "b", settings={"b": slow})
+    fleet.switch(fleet.hosts[1], released)
+    source = fleet.work / "large"
+    source.write_bytes(os.urandom(int(5e6 * SLOW)))  # twice the wait, at that rate
+    fleet.push(fleet.target("app"), source, "--machine=b", "--wait", 10 * SLOW).expect("0 applied")
