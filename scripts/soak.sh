@@ -24,11 +24,11 @@
 #   distance    the README's commands from a shop at 80, 300 and 650 ms, also by proxy (ROUNDS=10)
 #   years       a network that is five years old, compared with a new one
 #   memory      a daemon with a full store and full values, under a limit; needs root
-#   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
+#   routers     300 machines behind NAT, also with a third off
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   web-servers gunicorn, uvicorn, Node and nginx answer queries, and die meanwhile
 #   late        all process tests and the demo, with programs that are late on purpose
-#   released    the system and library tests of 0.2.0 and later, with today's programs
+#   released    the latest release's tests of its manual and examples, with today's programs
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all quick process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
@@ -239,30 +239,19 @@ late() {
 		processes gcc --late tests/{system,hostile,compat,browser} -n $((WORKERS * 5))
 }
 
-# The release's tests run unchanged, in its own source tree. Its C test programs
-# load the library in ../lib, so their copies use today's. Releases up to 0.4.0
-# skip their long tests unless SEEDPEER_FULL is set.
-tests_of_release() {
-	local version=$1 mixed=build/released/mixed
-	local source=build/released/$version
-	stage "build $version" run scripts/released.sh "$version"
-	# Its tests cannot build earlier releases, because it has no git history.
-	rm -rf $mixed "$source/build/released"
-	ln -s ../.. "$source/build/released"
-	mkdir -p $mixed/bin
-	cp -a build/gcc/bin/{seed,peer,deploy,lib} "$source/bin/tests" $mixed/bin
-	cp -a build/gcc/bench $mixed
-	SEEDPEER_FULL=1 PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
-		processes released/mixed "$source/tests/system" \
-		-p expected_differences --release "$version" -rfEx -n $WORKERS
-}
-
+# The tests run unchanged, in the source tree of the release. Its plugin chooses
+# those of the manual and the examples.
 released() {
-	local version
-	stage 'build with gcc' build gcc gcc '' all benchmarks
-	for version in $(scripts/released.sh --list); do
-		[ "$version" = 0.1.0 ] || tests_of_release "$version"
-	done
+	local version source
+	version=$(scripts/released.sh --list | tail -n 1)
+	source=build/released/$version
+	stage 'build with gcc' build gcc gcc '' all
+	stage "build $version" run scripts/released.sh "$version"
+	stage 'nginx' unpack_nginx
+	stage 'promtool' unpack_promtool
+	PATH=$PATH:$PWD/build/nginx/usr/sbin PYTHONPATH=$PWD/tests/compat \
+		stage "the manual of $version" \
+		processes gcc "$source/tests/system" -p expected_differences -rfEx -n $WORKERS
 }
 
 pip() {

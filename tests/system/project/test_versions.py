@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from build_helpers import ROOT
 from net import BIN, SLOW
-from releases import VERSIONS
+from releases import LATEST, VERSIONS
 
 CURRENT = re.search(r"^VERSION := (\S+)", (ROOT / "Makefile").read_text(), re.M)[1]
 
@@ -28,8 +28,14 @@ def test_all_lists_have_the_same_releases_in_order():
     assert output(ROOT / "scripts/released.sh", "--list").split() == VERSIONS
     headings = re.findall(r"^## (\d\S+)", (ROOT / "CHANGELOG.md").read_text(), re.M)
     assert headings == every[::-1]
+
+
+def test_each_expected_difference_names_an_upgrade_step():
+    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    section = changelog.partition(f"### Upgrading from {LATEST}\n")[2].partition("\n#")[0]
+    steps = re.findall(r"^\* \*\*(.+?)\.?\*\*", section, re.M)
     expected = runpy.run_path(ROOT / "tests/compat/expected_differences.py")["EXPECTED"]
-    assert sorted(expected, key=numbers) == VERSIONS[1:]
+    assert {test: step for test, step in expected.items() if step not in steps} == {}
 
 
 def test_the_latest_release_may_have_two_digits(tmp_path):
