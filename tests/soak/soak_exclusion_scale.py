@@ -23,7 +23,7 @@ from agent_fleet import AgentFleet, cpu_seconds, namespaces, seconds_until
 from bad_days_fleet import NAMES, SEEDS
 from local_host import KEY
 from net import BIN, SLOW, wait_until
-from releases import only, released  # noqa: F401
+from releases import released  # noqa: F401
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 MACHINES, ROUNDS = int(os.environ.get("MACHINES", "100")), int(os.environ.get("ROUNDS", "4"))
@@ -117,7 +117,6 @@ class Traffic:
         return len(wanted)
 
 
-@only("0.7.0")
 @pytest.mark.parametrize("mixed", [False, True], ids=["this", "half_released"])
 @pytest.mark.parametrize("nat", [True, False], ids=["behind_routers", "direct"])
 def test_100_machines_under_traffic(net, report, released, mixed, nat):  # noqa: F811
@@ -357,7 +356,6 @@ def private_kib(process):
         r"Pss_Anon: +(\d+)", procfs.read(pid, "smaps_rollup")))
 
 
-@only("0.6.0")
 @pytest.mark.parametrize("old", [True, False], ids=["released", "this"])
 def test_an_idle_agent(net, report, released, old):  # noqa: F811
     with namespaces(net, SEEDS + 2) as network:

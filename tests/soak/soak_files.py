@@ -8,13 +8,12 @@ import pytest
 from file_faults import run_trial
 from file_fleet import content_id
 from net import wait_until
-from releases import only, released  # noqa: F401
+from releases import released  # noqa: F401
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 MB, MIB = 1_000_000, 1 << 20
 
 
-@only("0.7.0")
 def test_200_uploads_under_faults(net, figures, released):  # noqa: F811
     figures(run_trial(net, 200, default_seed=time.time(), released=released))
 

@@ -10,9 +10,9 @@ from journal_host import JournalHost, numbered
 from local_host import KEY
 from lone_messages import LonePublisher, LoneReader
 from net import BIN, wait_until
-from releases import NEW, OLD, only, released  # noqa: F401
+from releases import NEW, OLD, released  # noqa: F401
 
-pytestmark = [pytest.mark.slow, only("0.7.0")]
+pytestmark = pytest.mark.slow
 KILLS = 200
 
 

@@ -4,7 +4,6 @@ import os
 import resource
 import signal
 import statistics
-import subprocess
 import time
 from pathlib import Path
 
@@ -14,9 +13,9 @@ from journal_host import numbered
 from local_host import KEY, LocalHost
 from machine_helpers import as_input, gather, machine, rows, switch_off, verdicts
 from net import PEER, SLOW, wait_until
+from releases import LATEST, build_release
 
 pytestmark = pytest.mark.slow
-RELEASED = Path(__file__).parents[2] / "scripts" / "released.sh"
 ROUNDS = 5
 
 
@@ -33,7 +32,6 @@ def median_seconds(host, *options):
 
 
 def test_100_machines(net, figures):
-    source = subprocess.check_output([RELEASED, "0.3.0"], text=True).strip()
     net.set_up(3)
     net.set_key(KEY)
     for number in range(3):
@@ -43,8 +41,8 @@ def test_100_machines(net, figures):
     asker, *others = fleet.values()
     off, frozen, renamed, old = others[:5], others[5], others[6], others[7:12]
     for host in fleet.values():
-        host.up(program=f"{source}/bin/peer" if host in old else PEER)
-    asker.wait_status(machines=95, values_complete=1)
+        host.install(build_release(LATEST) if host in old else None).up()
+    asker.wait_status(machines=100, values_complete=1)
     query, expected = ["--query", "ping", "--all", "--json"], dict.fromkeys(fleet, "ok")
     wait_until(lambda: len(rows(asker.run(*query))) == len(fleet), 60)
     healthy = median_seconds(asker, *query, "--expect", "100")
@@ -52,14 +50,14 @@ def test_100_machines(net, figures):
 
     switch_off(net, *off)
     renamed.restart(peer__name="renamed")
-    asker.wait_status(machines=96)
+    asker.wait_status(machines=101)
     wait_until(lambda: renamed.listen in net.known())
     frozen.process.send_signal(signal.SIGSTOP)
     expected |= {host.directory.name: "absent" for host in (*off, renamed)}
     expected |= {frozen.directory.name: "unreachable", "renamed": "ok"}
     done, seconds = timed(asker, *query)
     assert verdicts(done) == (1, sorted(map(" ".join, expected.items())))
-    figures(f"5 off, 1 frozen, 1 renamed, 5 of 0.3.0: {len(expected)} right results in "
+    figures(f"5 off, 1 frozen, 1 renamed, 5 of {LATEST}: {len(expected)} right results in "
             f"{seconds:.1f} s; {done.stderr.decode().strip()}")
     asker.run("--query", "q", "--all")
     for host in set(fleet.values()) - {*off, frozen}:

@@ -6,19 +6,15 @@ import signal
 import socket
 import socketserver
 import statistics
-import subprocess
 import threading
 import time
-from pathlib import Path
 
 from net import SLOW, free_port, wait_until
 from query_helpers import command, start, words
-
-RELEASED = Path(__file__).parents[2] / "scripts" / "released.sh"
+from releases import LATEST, build_release, peer_of
 
 
 def test_100_members(net, figures):
-    source = subprocess.check_output([RELEASED, "0.2.0"], text=True).strip()
     net.common["seed.verify_retry"] = net.common["seed.verify_reply"] = "1m"  # the dead stay listed
     peers = start(net, {"queries.q": "cat"}, *[{"queries.q": "cat", "control.clients": "no"}] * 99)
     net.wait_connected(peers, 60)
@@ -36,10 +32,10 @@ def test_100_members(net, figures):
         peers.pop().ends()
     wait_until(lambda: len(net.known()) == len(peers))
     for _ in range(5):
-        net.start([f"{source}/bin/peer", *command(net, "--set", "control.directory=old")[1:]],
-                  "old")
+        options = command(net, "--set", "control.directory=old", "--set", "queries.q=cat")[1:]
+        net.start([peer_of(build_release(LATEST)), *options], "old")
     wait_until(lambda: len(net.known()) == len(peers) + 5)
-    expected = dict.fromkeys(net.known(), "unsupported") | {p.address: "ok" for p in peers}
+    expected = dict.fromkeys(net.known(), "ok")
     stopped, killed = peers[-2:]
     down = {stopped.address: "unreachable", killed.address: "unreachable"}
     stopped.send_signal(signal.SIGSTOP)

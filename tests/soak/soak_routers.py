@@ -15,7 +15,6 @@ from pathlib import Path
 import hosts
 import pytest
 from net import SLOW, wait_until
-from releases import only, released  # noqa: F401
 from routers import all_answer, shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -160,31 +159,3 @@ def test_steady_traffic_of_300_idle_machines(net, figures):
         for till in tills:
             till.process.kill()  # stopped in turn, they would keep replacing their links
         assert steady < 80
-
-
-@only("0.5.0")
-def test_40_machines_that_cannot_relay_leave_the_servers_linked(net, released):  # noqa: F811
-    signal.alarm(int(900 * SLOW))  # replaces the time limit of slow tests
-    with shops(net, 40, 1) as (_, servers, tills):
-        for till in tills:
-            till.program = str(released / "bin" / "peer")
-            till.up()
-        for server in servers:
-            server.process.address = server.address()
-
-        def stay_linked(seconds, until=lambda: False):
-            began = time.monotonic()
-            while time.monotonic() < began + seconds and not until():
-                for server in servers:
-                    others = {other.address() for other in servers if other is not server}
-                    assert others <= server.process.neighbors(), server.name
-                time.sleep(1)
-            return time.monotonic() - began
-
-        stay_linked(120)
-        assert servers[0].run("put", "app.site", "new").returncode == 0
-        # The servers have 30 free links. The other ten machines take turns, three in 10 s.
-        took = stay_linked(480, lambda: all(m.file("app.site") == "new" for m in servers + tills))
-        print(f"all 43 machines applied a value after {took:.0f} s")
-        assert took < 480
-        stay_linked(480 - took)

@@ -12,16 +12,13 @@ import pytest
 import years
 from deploy_operator import finish
 from hosts import Hosts, why_not
-from net import PEER, SLOW, wait_until
-from releases import only, released  # noqa: F401
+from net import SLOW, wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 MB = 10**6
 FILES, PUSHES, RETIRED = 182_500, 1825, 200
 PERIOD_SECONDS = 60  # of renewal and rotation
 IDLE_SECONDS = 3 * PERIOD_SECONDS  # single periods differ by a quarter
-MIXED_MINUTES = 4
-MIXED_BYTES_PER_SECOND = 0.15 * MB  # room for two new links; without R6 there are eight
 LIMITS = {"memory, MB": 70, "values.db, MB": 70, "new machine, MB": 30, "return, MB": 0.5,
           "CPU of a start, s": 3 * SLOW}
 
@@ -171,44 +168,3 @@ def test_idle_daemons_after_many_runs(net, figures, count, limit):
             figures(f"a restart {days} days later: {cost / MB:.2f} MB, "
                     f"{cpu_seconds(machines[-1]):.2f} s of CPU")
     assert old <= limit * fresh
-
-
-@only("0.6.0")
-def test_a_daemon_that_cannot_hold_the_marks(net, figures, released):  # noqa: F811
-    """With twelve machines the links rotate, and each new one compares the tables again."""
-    def table(machine):
-        return [machine.status()[key] for key in ("values_complete", "values_bytes")]
-
-    with fleet(net, 12) as machines:
-        alpha, *others, old = machines
-        old.program = str(released / "bin" / "peer")
-        alpha.up()
-        old.up()
-        bad_days_fleet.wait_linked([alpha, old])
-        years.come_and_go(alpha, years.reports([0]))
-        alpha.load({"app.gone": "1", "app.kept": "1"})
-        alpha.prepare("upload", "report")
-        old.down()
-        years.come_and_go(alpha, years.reports(range(1, FILES)))
-        for key in "app.gone", "file~report":
-            alpha.prepare("delete", key)
-        for machine in others:
-            boot(machine, alpha)
-        old.up()
-        wait_until(lambda: old.get("app.gone") == "", 120, "the deletion arrives")
-        time.sleep(PERIOD_SECONDS)
-        before = traffic(old)
-        old.run("put", "app.own", "1")
-        alpha.run("put", "app.later", "1")
-        time.sleep(60 * MIXED_MINUTES)
-        rate = (traffic(old) - before) / (60 * MIXED_MINUTES)
-        figures(f"a daemon of 0.6.0: {rate / 1000:.0f} kB a second")
-        assert old.get("app.later") == alpha.get("app.own") == "1"
-        old.down()
-        old.program = PEER
-        old.up()
-        wait_until(lambda: table(old) == table(alpha), 60, "the upgrade completes its table")
-        for machine in machines:
-            assert machine.values("app.>") == {"app.kept": "1", "app.later": "1", "app.own": "1"}
-            assert machine.values("file~>") == {}
-    assert rate < MIXED_BYTES_PER_SECOND

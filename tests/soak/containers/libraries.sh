@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Upgrades machines that have 0.11.0, with its target and with today's. alpha has only the
-# programs, and beta has all four packages. Sourced by scripts/systemd.sh.
+# Upgrades machines that have the latest release. alpha has only the programs, and beta has
+# all four packages. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
 # offer_release FOLDER PACKAGE: ann gets that package, and the three that were built with it.
@@ -36,37 +36,32 @@ all_have() {
 provide_headers() {
 	on "$1" 'mkdir -p headers/DEBIAN
 		printf "%s\n" "Package: headers" "Version: 1" "Architecture: all" "Maintainer: nobody" \
-			"Provides: libcjson-dev, libinih-dev, libsodium-dev" "Description: empty" >headers/DEBIAN/control
+			"Provides: libcjson-dev, libinih-dev, libsodium-dev, libsqlite3-dev, libzstd-dev" \
+			"Description: empty" >headers/DEBIAN/control
 		dpkg-deb -b headers; dpkg -i headers.deb'
 }
 
 set_up_libraries() {
 	local old
-	old=$(released_package 0.11.0)
+	old=$(released_package "$latest")
 	new_machines alpha beta
 	install_package alpha "$old"
 	install_package beta "$old"
-	cp "$WORK"/{libseedpeer0,libseedpeer-dev,python3-seedpeer}_0.11.0_*.deb "$WORK/beta/root"
+	cp "$WORK"/{libseedpeer0,libseedpeer-dev,python3-seedpeer}_"$latest"_*.deb "$WORK/beta/root"
 	provide_headers beta
 	on beta 'dpkg -i ./?*seedpeer*.deb'
 	on alpha 'seedpeer-peer init alpha; ssh beta seedpeer-peer join - </etc/seedpeer/join'
 	set_up_agents
 	offer_release old "$old"
 	offer_release new "$package"
-	all_have 0.11.0
+	all_have "$latest"
 }
 
-# upgrade_as_released SOURCE: follows the manual of 0.11.0.
-upgrade_as_released() {
-	as_ann "$(cd "$(scripts/released.sh 0.11.0)" && recipe 'Upgrading Seed and Peer' | sed "s,build/packages/,$1,")"
-}
-
-# up_and_back COMMAND...: it pushes the folder that is appended to it.
 up_and_back() {
-	timed "$*: the upgrade" "$@" new
+	timed 'the upgrade' upgrade_with new
 	all_have "$version"
-	timed "$*: going back" "$@" old
-	all_have 0.11.0
+	timed 'going back' upgrade_with old
+	all_have "$latest"
 }
 
 # push_a_lone_package: it suits only the machine without the library.
@@ -75,7 +70,7 @@ push_a_lone_package() {
 	push upgrade.target 'new/seedpeer_*' --machine alpha
 	eventually has_version alpha "$version" deploy peer@any
 	push upgrade.target 'old/seedpeer_*' --machine alpha
-	all_have 0.11.0
+	all_have "$latest"
 }
 
 # offer_a_bad_release: its daemon fails. A short timeout saves waiting for it.
@@ -86,29 +81,21 @@ offer_a_bad_release() {
 		mkdir short; { cat upgrade.target; echo "timeout = 20"; } >short/upgrade.target'
 }
 
-# restore_by_the_earlier_target: today's target fails, so the steps of the installed one run.
-restore_by_the_earlier_target() {
-	rejected 'health: .*; restored' short/upgrade.target bad --machine alpha
-	all_have 0.11.0
-}
-
 restore_all_packages() {
 	on beta ': >/var/log/dpkg.log'
 	rejected 'health: .*; restored' short/upgrade.target bad --machine beta
 	on beta "grep ' installed libseedpeer0.* $version' /var/log/dpkg.log"
-	all_have 0.11.0
+	all_have "$latest"
 }
 
 libraries() {
 	local version
 	version=$(dpkg-deb -f "$package" Version)
 	set_up_libraries
-	up_and_back upgrade_with
+	up_and_back
 	offer_a_bad_release
 	restore_all_packages
 	push_a_lone_package
-	up_and_back upgrade_as_released
-	restore_by_the_earlier_target
 	timed 'the last upgrade' upgrade_with new
 	all_have "$version"
 	eventually as_ann 'seedpeer-deploy check'

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # the shells in the containers expand them
+# shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets the others
 # Releases that would cut off delta, a machine behind a router. Nobody repairs it by a login.
 # Sourced by scripts/systemd.sh.
 
@@ -90,9 +90,9 @@ reboot_into_other_agents() {
 	with_reboots delta push upgrade.target /opt/seedpeer.deb --machine delta
 	repack +agent 'cp /bin/false unpacked/usr/bin/seedpeer-deploy'
 	with_reboots 'delta delta' survives 'network: .*; restored' upgrade seedpeer.deb
-	cp "$(released_package 0.7.0)" "$WORK/alpha/home/ann/seedpeer.deb"
+	cp "$(released_package "$latest")" "$WORK/alpha/home/ann/seedpeer.deb"
 	with_reboots delta push upgrade.target seedpeer.deb --machine delta
-	on delta 'seedpeer-deploy --version | grep -F 0.7.0
+	on delta "seedpeer-deploy --version | grep -F $latest"'
 		! find /etc/systemd /var/lib/seedpeer-deploy -name "*stand-in*" | grep .'
 }
 

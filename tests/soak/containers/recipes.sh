@@ -2,7 +2,7 @@
 # Takes each recipe of docs/rollouts.md through its life on one machine: a failed first push,
 # the installation, a change, a failed later push, and the removal. After each of them, the
 # service itself is asked. Sourced by scripts/systemd.sh.
-# shellcheck disable=SC2016 # the shells in the containers expand them
+# shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets the others
 
 # write_files HEADING: follows the recipe, but pushes only the scripts for its steps.
 write_files() { as_ann "$(recipe "$1" | sed '/^seedpeer-deploy /{/\.sh --sign/!d}')"; }
@@ -143,19 +143,6 @@ ca_recipe() {
 	trusts ''
 }
 
-# replace_the_old_ca_recipe: follows the upgrade notes of 0.7.0.
-replace_the_old_ca_recipe() {
-	as_ann 'sed -i "/^path/s,\$,/company,; /^prepare/d" ca.target; cp one.crt ca'
-	push ca.target ca
-	as_ann 'rm ca/one.crt'
-	push ca.target ca
-	accepts 'one two' 'openssl verify -CAfile /etc/ssl/certs/ca-certificates.crt $name.crt'
-	write_files 'A CA bundle'
-	as_ann 'echo "adopt = yes" >>ca.target'
-	push ca.target ca
-	trusts two
-}
-
 location_is() { prints "$1" 'systemd-run -qP -p EnvironmentFile=-/etc/default/location env | sed -n s/^LOCATION=//p'; }
 
 setting_recipe() {
@@ -247,15 +234,14 @@ data_recipe() {
 	prints note "find '$aside' -name note -exec cat {} +"
 }
 
-# common_recipes PACKAGE: those that need nothing newer than 0.6.0.
-common_recipes() {
+recipes() {
 	local name
 	new_machines alpha
-	install_package alpha "$1"
+	install_package alpha "$package"
 	on alpha 'seedpeer-peer init alpha --tag role=web'
 	set_up_agents
 	create_identities
-	for name in site keys sudoers ca setting release signers; do
+	for name in site keys sudoers ca setting release signers certificate data; do
 		"${name}_recipe"
 		echo "== the $name recipe passed after $SECONDS s"
 	done

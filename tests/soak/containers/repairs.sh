@@ -44,7 +44,7 @@ cut_each_step() {
 	while eventually run "echo $((++step)) >/run/cut" --machine "$1" --wait 10 &&
 		! push upgrade.target seedpeer.deb --machine "$1" --wait 100; do
 		grep -q 'reload: signal 9.*; restored' "$WORK/said"
-		eventually has_version "$1" 0.8.0 deploy "${@:2}"
+		eventually has_version "$1" "$latest" deploy "${@:2}"
 	done
 	[ $step -gt 5 ]
 	eventually run 'rm -f /run/cut' --machine "$1" --wait 10
@@ -130,7 +130,7 @@ find_a_stopped_seed() {
 
 set_up_repairs() {
 	local host old
-	old=$(released_package 0.8.0)
+	old=$(released_package "$latest")
 	package=$old machines_with_agents
 	for host in shop17 shop18; do
 		create_behind_router $host

@@ -32,7 +32,7 @@ install_till() {
 }
 
 # use_credential HOST [KEYS]: installs the drop-in of docs/keys.md. By default it lacks the
-# last key, as in 0.7.0, so the agent has to restart the daemons.
+# last key, as the manual of 0.7.0 had it, so the agent has to restart the daemons.
 use_credential() {
 	local folder
 	for folder in "$WORK/$1"/etc/systemd/system/seedpeer-{seed,peer}@.service.d; do
@@ -49,12 +49,9 @@ join_with() {
 	on alpha "$(maintain 'Adding a machine' 1 | sed "s/delta/$1/")"
 }
 
-# install_servers PACKAGE: behind 1:1 NAT, 0.6.0 needs its name on loopback to run a seed, and
-# must be told its public address. beta also serves as ann's laptop.
+# install_servers PACKAGE: beta also serves as ann's laptop.
 install_servers() {
-	local host
 	machines_with "$1"
-	on_all 'echo "127.0.1.1 $HOSTNAME" >hosts; grep -vw $HOSTNAME /etc/hosts >>hosts; cp hosts /etc'
 	use_credential alpha
 	on alpha "systemctl daemon-reload; $(guide 2)"
 	set_up_agents
@@ -64,17 +61,13 @@ install_servers() {
 		tar -C /home -c ann | ssh beta tar -C /home -x'
 	create delta
 	join_with delta "$1"
-	for host in "${HOSTS[@]}"; do
-		on "$host" "sed -i '/^listen/a advertise = ${ADDRESSES[$host]}:4000' /etc/seedpeer/config.ini
-			systemctl restart seedpeer-peer@any"
-	done
 	install_till alpha
 	install_till gamma
 }
 
 install_shops() {
 	local host old
-	old=$(released_package 0.6.0)
+	old=$(released_package "$latest")
 	install_servers "$old"
 	for host in shop17 shop18 shop19; do
 		create_behind_router $host

@@ -44,7 +44,6 @@ from late import stretch
 from name_server import SILENT, NameServer
 from net import BIN, PEER, SLOW, wait_until, within
 from old_messages import fill_stores
-from releases import VERSIONS, only
 
 ROWS, COLUMNS = {}, {}
 ONLY_IN = {}  # the class of columns to which a row is limited
@@ -547,9 +546,6 @@ class RouterAnswers(BehindRouter, name="answering_router"):
 
 
 class LastRelease(Day, name="last_release"):
-    extra_copies = 1  # the release sends every value over every link
-    extra_value_copies = 1  # and its copy can cross ours
-
     def start(self, **how):
         self.delta.program = str(self.released / "bin" / "peer")
         super().start(**how)
@@ -719,11 +715,10 @@ def upload_and_download(day):
     """The second upload replaces the first. Each neighbor may fetch so small a file from edge."""
     day.start()
     day.begin()
-    older = [m for m in day.machines if m.program != PEER]
     for writer, reader in zip(day.turns, reversed(day.turns)):
         data = day.payload(40_000, day.asked_over_line(writer) * FILE_COPIES)
         (writer.directory / "site").write_text(data)
-        good = day.ask_all(writer, "ok", "upload", "site", "--confirm", may_fail=older)
+        good = day.ask_all(writer, "ok", "upload", "site", "--confirm")
         lacking = [m.name for m in day.machines if m.name in good and not m.holds(data.encode())]
         assert not lacking, "confirmed, but the content is missing"
         day.succeed(reader, "download", "site", "copy")
@@ -975,7 +970,6 @@ def make_test(cells, **attributes):
     The attributes override those of the columns."""
     @pytest.mark.slow
     @pytest.mark.hosts
-    @only(VERSIONS[-1])
     @pytest.mark.parametrize("task, condition", cells)
     def test(net, released, figures, task, condition):
         with bad_days_fleet.network(net) as network, contextlib.ExitStack() as cleanup:

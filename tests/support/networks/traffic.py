@@ -27,7 +27,7 @@ def shipped_through(n, **other):
         "overlay.tie": 3000, "overlay.report_delay": 300, "liveness.interval": 5000,
         "liveness.busy_interval": 30000, "liveness.timeout": 15000, "liveness.handshake": 5000,
         "liveness.idle": 10000, "gossip.have_flush": 100, "gossip.ask_after": 300,
-        "gossip.ask_min": 100, "gossip.ask_max": 1000, "gossip.hole_wait": 5000,
+        "gossip.ask_min": 100, "gossip.ask_max": 1000,
         "gossip.lost_after": 30000, "gossip.lazy_time": 60000, "gossip.publish_wait": 10000,
         "seed.period": 60000, "seed.handshake": 5000, "seed.idle": 10000, "seed.dial_back": 2000,
         "seed.verify_connect": 3000, "seed.verify_reply": 10000, "seed.verify_retry": 1000}
