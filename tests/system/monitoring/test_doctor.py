@@ -92,7 +92,10 @@ def test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compar
     def answer(link, got):
         host = f"127.{crowds.index(link.owner) + 1}"
         peers = [f"{host}.{i // 250}.{i % 250}:{closed.getsockname()[1]}" for i in range(1000)]
-        if got.type == "Get Peer List":
+        if got.type == "Get Peer List" and {"after", "since"} & set(got.fields):
+            members = [[peer, 1, "listed", ""] for peer in peers[:300] if "after" in got.fields]
+            link.send("Peer List", count=count, members=members, incarnation=1, changes=0, next=0)
+        elif got.type == "Get Peer List":
             link.send("Peer List", count=count, peers=peers)
         elif got.type == "Register":
             link.send("Peer List", count=count, peers=[], you="127.0.0.1:1", reachable=False,
