@@ -36,7 +36,7 @@ all_have() {
 provide_headers() {
 	on "$1" 'mkdir -p headers/DEBIAN
 		printf "%s\n" "Package: headers" "Version: 1" "Architecture: all" "Maintainer: nobody" \
-			"Provides: libcjson-dev, libinih-dev, libsodium-dev, libsqlite3-dev, libzstd-dev" \
+			"Provides: libcjson-dev, libinih-dev, libsodium-dev" \
 			"Description: empty" >headers/DEBIAN/control
 		dpkg-deb -b headers; dpkg -i headers.deb'
 }
