@@ -29,7 +29,11 @@ MANUAL = [
 ]
 
 # For FILE::TEST[PARAMETERS]: the title of its upgrade step in CHANGELOG.md.
-EXPECTED = {}
+EXPECTED = {
+    # It links today's static library with the flags of the release's seedpeer.pc.
+    "test_installed_library.py::test_the_examples_work_after_make_install":
+        "Install SQLite and zstd",
+}
 
 
 def name_of(test):
@@ -46,3 +50,13 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if step := EXPECTED.get(name_of(item)):
             item.add_marker(pytest.mark.xfail(reason=f"upgrade step: {step}", strict=True))
+
+
+@pytest.fixture(autouse=True)
+def end_the_programs_of_an_expected_failure(request):
+    """Such a test stops halfway, and its `net` would wait in vain for programs that read stdin."""
+    net = request.getfixturevalue("net") if name_of(request.node) in EXPECTED else None
+    yield
+    for process in net.processes if net else []:
+        if process.running():
+            process.kill()
