@@ -176,6 +176,23 @@ def test_a_host_is_reported_when_a_router_says_that_it_is_gone(net, answer):
             holds(lambda: "out Death" not in late.synced_log(), 1)
 
 
+def test_seeds_drop_a_host_without_a_route_until_that_returns(net):
+    def change_routes(how):
+        for i in town.seed_hosts:
+            hosts.run([*town.prefix(i), "ip", "route", how, "throw", town.address(0)])
+
+    with Town(net, 2, {"seed.period": "500ms", "seed.verify_connect": "500ms",
+                       "seed.verify_retry": "100ms"}) as town:
+        town.seeds()
+        cut, other = town.peer(0), town.peer(1)
+        wait_until(lambda: {cut.address, other.address} <= net.known())
+        change_routes("add")
+        wait_until(lambda: net.gone(cut.address))
+        wait_until(lambda: other.address in net.known())
+        change_routes("del")
+        wait_until(lambda: cut.address in net.known())
+
+
 # --- losses, delays ----------------------------------------------------------
 
 

@@ -631,6 +631,42 @@ SEED_TEST(one_connection_that_failed_is_not_enough)
 	assert_false(is_kept(2, ERR_UNREACHED, 0));
 }
 
+SEED_TEST(a_route_that_returns_in_time_keeps_the_peer)
+{
+	start_seed();
+	assert_true(is_kept(5, ERR_NO_ROUTE, 0));
+}
+
+SEED_TEST(a_peer_without_a_route_is_removed)
+{
+	config.seed.verify_connect_ms = 100;
+	start_seed();
+	assert_false(is_kept(1000, ERR_NO_ROUTE, 0));
+	net_loses = 0;
+}
+
+SEED_TEST(a_lack_of_descriptors_or_memory_removes_nobody)
+{
+	static const enum err own[] = { ERR_SYSTEM, ERR_NOMEM };
+	struct peer *p;
+
+	start_seed();
+	p = peer_listed();
+	EACH_ROW (i, own) {
+		struct message m = { .type = MSG_DEATH, .death.id = p->id };
+		struct talk t;
+
+		dial(&t);
+		net_error = (int)own[i];
+		net_loses = 2;
+		(void)ask_on(&t, &m, MSG_DEATH_REPLY);
+		talk_close(&t);
+		EVENTUALLY(net_loses == 0);
+		EVENTUALLY(handed_out(p));
+	}
+	assert_int_equal(status("deaths_confirmed"), 0);
+}
+
 SEED_TEST(a_peer_behind_a_queue_of_four_seconds_is_kept)
 {
 	config.seed.verify_connect_ms = 3000;
