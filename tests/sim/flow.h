@@ -1,6 +1,8 @@
 /* A model of engine/member/hub/hub_flow.c: publishers and readers wait until
  * neighbors have taken what they were sent. A waiter stands for a thread, and
  * is asked each ms whether it still waits. Change both files together.
+ * The waits for lagging and returning clients of a daemon are not modeled,
+ * because a simulated peer has no clients.
  */
 #ifndef SIM_FLOW_H
 #define SIM_FLOW_H

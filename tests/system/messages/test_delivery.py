@@ -246,8 +246,10 @@ def test_stalled_member_with_a_small_store_fetches_every_line_later(net, order):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("store_mib,starved", [(8, "none"), (4, "local")])
-def test_steady_client_slows_the_sender_and_loses_nothing(net, seed, figures, store_mib, starved):
+@pytest.mark.parametrize("store_mib,starved,source", [
+    (8, "none", {}), (4, "local", {}), (16, "none", NO_CLIENTS)], ids=["8M", "starved", "remote"])
+def test_steady_client_slows_the_sender_and_loses_nothing(net, seed, figures, store_mib, starved,
+                                                          source):
     """It hesitates, and then reads at most 13 MB a second, and five times the store in all.
     `starved` names a thread of the daemon that has to wait for a core."""
     count = 500 * store_mib
@@ -257,7 +259,7 @@ def test_steady_client_slows_the_sender_and_loses_nothing(net, seed, figures, st
     (net.directory / "lines").write_bytes(text(padded(count)))
     times = {0: time.monotonic()}  # when it began to read each half MiB
     with open(net.directory / "lines", "rb") as lines:
-        sender = net.peer("--send", stdin=lines)
+        sender = net.peer("--send", stdin=lines, settings=source)
     while sender.running() and reader.read() == 0:
         times[0] = time.monotonic()
         time.sleep(0.005)
