@@ -4,8 +4,8 @@ A gap is false if a witness holds one of its messages once all is quiet: the wit
 it, or had yet to fetch it, when the gap was reported. Witnesses are the reader's daemon and that
 daemon's neighbors at the time; for a program without a daemon, all daemons that were running.
 
-One exception: if over half a store arrives, a daemon may evict what a reader that paused has
-not read. Only that daemon is a witness then.
+One exception: a daemon never waits for a reader, and may evict what one that is over half a store
+behind has not read. Only that daemon is a witness then.
 """
 
 from collections import namedtuple
@@ -13,10 +13,16 @@ from collections import namedtuple
 Gap = namedtuple("Gap", "origin first last witnesses")
 
 
-def witnesses(daemon, neighbors, running, paused):
+def witnesses(daemon, neighbors, running, is_behind):
     if daemon is None:
         return set(running)
-    return {daemon} if paused else {daemon, *neighbors}
+    return {daemon} if is_behind else {daemon, *neighbors}
+
+
+def unread(arrived, lost, printed, reported):
+    """Counts the messages that a daemon has received, and its reader has not got past. The daemon
+    has given up `lost` others, which are among the `reported` ones of the reader's gaps."""
+    return arrived - printed - max(0, reported - lost)
 
 
 def messages_of(gap):

@@ -2,7 +2,6 @@
 
 import json
 import os
-import select
 import subprocess
 import threading
 import time
@@ -11,10 +10,6 @@ import gaps
 from clients import Client
 from world import HANG_SECONDS
 
-# A daemon slows its links to 64 KiB in 20 ms at most, so it overtakes a slower reader.
-LEAST_RATE = 65536 / 0.02
-PAUSE_SECONDS = 0.4  # behind that rate
-
 
 class PacedReader:
     def __init__(self, world, place, name, *options, rate=float("inf"), env=None):
@@ -22,9 +17,9 @@ class PacedReader:
         self.env = env
         self.name = f"the {name} reader on {place.name}"
         self.account = gaps.Account(world.sent, "--ordered" in options)  # guarded by world.mu
-        self.reports = []    # gaps whose witnesses are not known yet
-        self.gaps = []       # of this round
-        self.paused = False  # in this round
+        self.reports = []  # gaps whose witnesses are not known yet
+        self.gaps = []     # of this round
+        self.printed = self.reported = 0  # messages of this round
         self.start()
 
     def start(self):
@@ -35,41 +30,34 @@ class PacedReader:
         self.thread.start()
 
     def stop(self):
-        self.paused = True
         self.client.process.ends(seconds=HANG_SECONDS)
         self.thread.join()
         self.client.succeeded()
         self.client = None
 
     def _read(self):
-        """On a busy machine this thread can fall behind, which counts as a pause."""
-        out, rest, due, late = self.client.process.popen.stdout, b"", 0.0, 0.0
-        while True:
+        out, rest, due = self.client.process.popen.stdout, b"", 0.0
+        while chunk := os.read(out.fileno(), 1 << 16):
             began = time.monotonic()
-            if not select.select([out], [], [], 0)[0]:
-                select.select([out], [], [])
-                began = time.monotonic()
-            chunk = os.read(out.fileno(), 1 << 16)
-            if not chunk:
-                break
             *lines, rest = (rest + chunk).split(b"\n")
             for line in lines:
                 self.enter(json.loads(line))
             due = max(due + len(chunk) / self.rate, began - 0.1)
             if (ahead := due - time.monotonic()) > 0:
                 time.sleep(ahead)
-            late = max(0.0, late + time.monotonic() - began - len(chunk) / LEAST_RATE)
-            if late > PAUSE_SECONDS:
-                self.paused, late = True, 0.0
         out.close()
 
     def enter(self, line):
         if line.get("event") == "gap":
-            self.reports.append((line["origin"], line["first"], line["last"]))
+            with self.world.mu:
+                self.reports.append(((line["origin"], line["first"], line["last"]),
+                                     (self.printed, self.reported)))
+                self.reported += line["last"] - line["first"] + 1
             return
         wrong = f"reported {line}" if "event" in line else None
         with self.world.mu:
             self.world.counts["delivered"] += 1
+            self.printed += 1
             wrong = wrong or self.account.add_message(line["origin"], line["seq"])
         if wrong:
             self.world.problem(f"{self.name} {wrong}")
@@ -81,7 +69,8 @@ class PacedReader:
         count = len(self.reports)
         if count == 0:
             return
-        witnesses = self.world.witnesses(self.place, self.paused)
+        witnesses = self.world.witnesses(self.place, [read for _, read in self.reports[:count]])
         with self.world.mu:
-            for _ in range(count):
-                self.gaps.append(self.account.add_gap(gaps.Gap(*self.reports.pop(0), witnesses)))
+            for names in witnesses:
+                span, _ = self.reports.pop(0)
+                self.gaps.append(self.account.add_gap(gaps.Gap(*span, names)))

@@ -43,6 +43,7 @@ class Rounds:
 
     def stop(self, places):
         for place in places:
+            self.world.note_stop(place)
             self.world.terminate(place.daemon)
         self.wait(lambda: [p.name for p in places if p.daemon.running()], "daemons stop")
 
@@ -154,11 +155,6 @@ class Rounds:
         """The shops miss more than any store holds, which they must report."""
         self.stop(self.world.shops)
         self.publish(75, sizes=(16000,))
-        # A true gap releases all that an ordered reader has held back. While it prints that, it
-        # takes nothing from its daemon, which counts as a pause there.
-        for reader in self.world.readers:
-            if reader.account.ordered and reader.place in self.world.shops:
-                reader.paused = True
         self.start(self.world.shops)
 
     # --- verdicts
@@ -174,11 +170,11 @@ class Rounds:
                 world.counts[f"in {'false' if why else 'true'} gaps"] += len(gaps.messages_of(gap))
             if false:
                 world.problem(f"{self.kind}: {reader.name}: {false[0]} ({len(false)} such gaps)")
-            world.counts["readers that paused"] += reader.paused
-            reader.gaps, reader.paused = [], False
+            reader.gaps = []
 
     def play(self, kind):
-        self.kind, self.world.round_bytes = kind, 0
+        self.kind = kind
+        self.world.begin_round()
         getattr(self, kind)()
         self.await_readers(self.world.readers)
         self.judge(self.world.readers)

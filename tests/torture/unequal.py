@@ -23,7 +23,7 @@ STEADY_RATE = 5e6   # bytes a second
 
 
 class UnequalMachines(World):
-    COUNTS = ("rounds with a chain", "readers that paused", "in true gaps", "in false gaps")
+    COUNTS = ("rounds with a chain", "gaps far behind", "in true gaps", "in false gaps")
 
     def __init__(self, hosts, directory, options, settings):
         self.slow, self.lost_after = options.slow, LOST_AFTER * options.slow
@@ -33,7 +33,8 @@ class UnequalMachines(World):
             "gossip.lost_after": f"{int(self.lost_after * 1000)}ms"})
         self.client_numbers = itertools.count()
         self.sent = Counter()  # origin: messages
-        self.round_bytes = 0   # what this round has added to each store
+        self.round_size = 0    # what this round's largest message takes in a store
+        self.before = {}       # name: a daemon's `delivered` and `lost` before this round
         self.names = {}        # address: name
         self.readers, self.senders = [], []
         self.servers, self.board = self.places[:4], self.places[4]
@@ -87,7 +88,7 @@ class UnequalMachines(World):
 
     def send(self, place, topic, count, size):
         self.sent[place.address] += count
-        self.round_bytes += count * (size + 300)
+        self.round_size = max(self.round_size, size + 300)
         with open(os.memfd_create("lines"), "w+") as lines:
             lines.writelines(itertools.repeat("x" * size + "\n", count))
             lines.seek(0)
@@ -105,9 +106,24 @@ class UnequalMachines(World):
             [*self.wrap, *self.hosts.prefix(place.number), PEER, "-c", place.config, *words],
             cwd=self.directory, capture_output=True, text=True, timeout=120, check=check).stdout
 
+    def _status(self, place):
+        return json.loads(self._ask(place, "--to", "status") or "{}")
+
+    def begin_round(self):
+        """Every reader has caught up with its daemon, so they all count from here."""
+        self.round_size = 0
+        for reader in self.readers:
+            status = self._status(reader.place)
+            self.before[reader.place.name] = status["delivered"], status["lost"]
+            reader.printed = reader.reported = 0
+
+    def note_stop(self, place):
+        """The next run counts what it restores as delivered. Only at the start of a round."""
+        self.before[place.name] = self._status(place)["store_messages"], 0
+
     def is_linked(self, place):
         """Also notes the daemon's address, which a shop chooses itself."""
-        status = json.loads(self._ask(place, "--to", "status") or "{}")
+        status = self._status(place)
         if status:
             self.names[status["address"]] = place.name
         return status.get("neighbors", 0) > 0
@@ -117,12 +133,18 @@ class UnequalMachines(World):
         listing = self._ask(place, "--json", "--to", "peers")
         return {name for address, name in self.names.items() if address in listing}
 
-    def witnesses(self, place, paused):
+    def witnesses(self, place, progress):
+        """Returns those of each new gap of a reader, from its (printed, reported) at that gap."""
         running = [daemon.place.name for daemon in self.peers()]
         if place is self.bare:
-            return gaps.witnesses(None, [], running, paused)
-        may_evict = self.round_bytes > (int(STORES[place.name][:-1]) << 20) // 2
-        return gaps.witnesses(place.name, self.neighbors(place), running, paused and may_evict)
+            return [gaps.witnesses(None, [], running, False) for _ in progress]
+        status, (delivered, lost) = self._status(place), self.before.get(place.name, (0, 0))
+        daemon = status.get("delivered", 0) - delivered, status.get("lost", 0) - lost
+        half = (int(STORES[place.name][:-1]) << 20) // 2
+        behind = [gaps.unread(*daemon, *read) * self.round_size > half for read in progress]
+        self.counts["gaps far behind"] += sum(behind)
+        neighbors = self.neighbors(place)
+        return [gaps.witnesses(place.name, neighbors, running, is_behind) for is_behind in behind]
 
     def store_of(self, name):
         place = next(place for place in self.places if place.name == name)

@@ -21,15 +21,19 @@ def problems(load, monkeypatch):
     reader_class = load("paced_reader").PacedReader
     monkeypatch.setattr(reader_class, "start", lambda self: setattr(self, "client", None))
 
-    def judge(lines, *options, daemon="own", paused=False, holder=None, held=None):
+    def judge(lines, *options, place="board", arrived=0, lost=0, holder=None, held=None):
+        """The daemon has received `arrived` messages. Half its store holds 100."""
         found = []
-        world = SimpleNamespace(
+        world = object.__new__(load("unequal").UnequalMachines)
+        places = {name: SimpleNamespace(name=name) for name in ("board", "near", "far", "bare")}
+        vars(world).update(
             sent={"a": 2}, mu=threading.Lock(), counts=Counter(), problem=found.append,
-            store_of=lambda name: {("a", held)} if name == holder else set(),
-            witnesses=lambda _, paused: load("gaps").witnesses(
-                daemon, ["near"], ["own", "near", "far"], paused))
-        reader = reader_class(world, SimpleNamespace(name="own"), "test", *options)
-        reader.paused = paused
+            bare=places["bare"], round_size=(4 << 20) // 100, before={"board": (1000, 7)},
+            peers=lambda: [SimpleNamespace(place=places[n]) for n in ("board", "near", "far")],
+            neighbors=lambda _: {"near"},
+            _status=lambda _: {"delivered": 1000 + arrived, "lost": 7 + lost},
+            store_of=lambda name: {("a", held)} if name == holder else set())
+        reader = reader_class(world, places[place], "test", *options)
         for line in lines:
             reader.enter({"origin": "a", **line})
         reader.check()
@@ -38,21 +42,35 @@ def problems(load, monkeypatch):
     return judge
 
 
-@pytest.mark.parametrize("daemon, paused, holder, held, is_false", [
-    ("own", False, "own", 3, True),
-    ("own", False, "near", 5, True),
-    ("own", False, "near", 6, False),  # after the gap
-    ("own", False, "near", 2, False),  # history
-    ("own", False, "far", 4, False),
-    ("own", True, "near", 4, False),
-    ("own", True, "own", 4, True),
-    (None, True, "far", 4, True),
-    (None, False, None, 4, False)])
-def test_a_gap_is_false_if_a_witness_holds_a_message(problems, daemon, paused, holder, held,
+def gap(first, last):
+    return {"event": "gap", "first": first, "last": last}
+
+
+@pytest.mark.parametrize("place, arrived, holder, held, is_false", [
+    ("board", 0, "board", 3, True),
+    ("board", 0, "near", 5, True),
+    ("board", 0, "near", 6, False),  # after the gap
+    ("board", 0, "near", 2, False),  # history
+    ("board", 0, "far", 4, False),
+    ("board", 100, "near", 4, True),
+    ("board", 101, "near", 4, False),
+    ("board", 101, "board", 4, True),
+    ("bare", 101, "far", 4, True),
+    ("bare", 0, None, 4, False)])
+def test_a_gap_is_false_if_a_witness_holds_a_message(problems, place, arrived, holder, held,
                                                      is_false):
-    found = problems([{"event": "gap", "first": 1, "last": 5}], daemon=daemon, paused=paused,
-                     holder=holder, held=held)
+    found = problems([gap(1, 5)], place=place, arrived=arrived, holder=holder, held=held)
     assert ["false gap" in text for text in found] == [True] * is_false
+
+
+@pytest.mark.parametrize("lines, lost, is_excused", [
+    ([{"seq": 3}, gap(9, 9)], 0, False),
+    ([gap(9, 9), {"seq": 3}], 0, True),
+    ([gap(3, 3), gap(9, 9)], 0, False),
+    ([gap(3, 3), gap(9, 9)], 1, True)])  # the first one has never arrived
+def test_a_reader_is_excused_only_while_it_is_half_a_store_behind(problems, lines, lost,
+                                                                  is_excused):
+    assert (problems(lines, arrived=101, lost=lost, holder="near", held=9) == []) == is_excused
 
 
 def test_repeats_disorder_and_missed_periods_are_problems(problems):
