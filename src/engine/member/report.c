@@ -111,12 +111,16 @@ int report_peers(void *member, const struct prompt_request *q, struct buf *b)
 
 int report_list(struct snapshot *list, bool json, struct buf *out)
 {
-	snapshot_print(list, json, out);
+	bool fails = snapshot_is_partial(list);
+
+	/* A failure in JSON has room only for its reason. */
+	if (!json || !fails)
+		snapshot_print(list, json, out);
 	if (list->doubt != NULL)
 		buf_fmt(out, "%s\n",
-			json ? "{\"incomplete\":true}" : list->doubt);
+			json && !fails ? "{\"incomplete\":true}" : list->doubt);
 	snapshot_free(list);
-	return PROMPT_DONE;
+	return fails ? PROMPT_UNREACHABLE : PROMPT_DONE;
 }
 
 int report_members(void *member, const struct prompt_request *q,

@@ -73,9 +73,9 @@ def test_an_unverified_member_is_kept_in_the_file_and_makes_the_list_incomplete(
     for _ in range(2):
         assert seed.ends() == 0
         seed = net.seed(0)
-    for option in "--members", "--list":
+    for option, status in ("--members", 69), ("--list", 0):
         done = net.run(PEER, "-c", str(net.config), option)
-        assert done.returncode == 0 and b"may be incomplete" in done.stderr
+        assert done.returncode == status and b"may be incomplete" in done.stderr
         assert slow.address.encode() not in done.stdout
     slow.mute = False
     wait_until(lambda: not incomplete(seed))

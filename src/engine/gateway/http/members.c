@@ -63,9 +63,17 @@ static void start_snapshot(struct api *api, bool all)
 	}
 }
 
-static void add_member_list_json(struct buf *b, const struct snapshot *list)
+static void answer_with_list(struct http_answer *a, const struct snapshot *list)
 {
-	buf_str(b, "{\"members\":");
+	struct buf *b = &a->body;
+
+	buf_char(b, '{');
+	if (snapshot_is_partial(list)) {
+		a->status = HTTP_UNAVAILABLE;
+		buf_fmt(b, "\"code\":\"incomplete\",\"error\":\"%s\",",
+			list->doubt);
+	}
+	buf_str(b, "\"members\":");
 	snapshot_append_json_array(b, list, 0);
 	buf_fmt(b, ",\"incomplete\":%s}\n",
 		list->doubt != NULL ? "true" : "false");
@@ -89,7 +97,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	else if (c->result.status != VALUE_OK)
 		answer_unavailable(a, c->result.reason);
 	else
-		add_member_list_json(&a->body, &c->list);
+		answer_with_list(a, &c->list);
 	c->waiting--;
 	return true;
 }
