@@ -97,7 +97,7 @@ def test_a_truncated_answer_is_none(shop):
     shop.head.reload(queries__price="sh long.sh 1",
                      queries__sales="""sh long.sh '{"stored": true, "invalid": []}'""")
     assert shop.sell() == "250"
-    wait_until(lambda: "no delivery: truncated" in shop.till.err(), 60)
+    wait_until(lambda: "no delivery: failed" in shop.till.err(), 60)
     assert "at the office" not in shop.till.out().decode()
 
 

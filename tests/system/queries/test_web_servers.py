@@ -19,6 +19,7 @@ BAD_HEADER = "the program gave no valid answer: bad HTTP header\n"
 CHUNKS = b"Transfer-Encoding: Chunked\r\n\r\n"
 TEA = b"2;a=b\r\nte\r\n1\r\na\r\n0\r\nSum: 1\r\n\r\n"
 FULL = 65536
+LONG = "the program has succeeded, but its answer exceeds 64 KiB; write a log to stderr\n"
 # An answer, and its data, its stderr, and whether it is truncated
 WHILE_OPEN = [
     (OK + CHUNKS + TEA, "tea", "", False),
@@ -31,7 +32,7 @@ WHILE_OPEN = [
     (OK + b"Content-Length: 3\r\nContent-Length: 2\r\n\r\ntea", "", BAD_HEADER, False),
     (b"HTTP/1.1 404 Not Found\r\n" + CHUNKS + TEA, "tea", "HTTP status 404\n", False),
     (OK + CHUNKS + b"1\r\nx\r\n" * FULL + b"0\r\n\r\n", "x" * FULL, "", False),
-    (OK + CHUNKS + b"ffffffff\r\n" + b"x" * (FULL + 1), "x" * FULL, "", True),
+    (OK + CHUNKS + b"ffffffff\r\n" + b"x" * (FULL + 1), "x" * FULL, LONG, True),
     (OK + CHUNKS + b"tea\r\n", "", "the program's answer has a malformed chunk\n", False),
     (b"HTTP/1.1 102 Busy\r\n\r\n" * 1000, "", BAD_HEADER, False),
 ]
@@ -71,7 +72,8 @@ def test_only_a_whole_answer_is_ok_and_a_failure_names_its_cause(office):  # noq
                 if row in THEN_CLOSED:
                     link.close()
                 got = asking.result()
-            assert (got["result"], got["status"]) == (("ok", 0) if errors == "" else ("failed", 1))
+            assert got["result"] == ("ok" if errors == "" else "failed")
+            assert got["status"] == (0 if errors in ("", LONG) else 1)
             assert (got["data"], got.get("stderr", ""), got["truncated"]) == (
                 data, errors or "", truncated)
 
