@@ -4,12 +4,26 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 static char *const no_env[] = { "PATH=/usr/bin:/bin", NULL };
+
+static bool splice_fails;
+
+/* Replaces the function of libc. */
+ssize_t splice(int fdin, off_t *offin, int fdout, off_t *offout, size_t len,
+	       unsigned flags)
+{
+	if (!splice_fails)
+		return syscall(SYS_splice, fdin, offin, fdout, offout, len, flags);
+	errno = ENOSYS;
+	return -1;
+}
 
 /* Runs sh -c script. */
 static struct spawn_end run(const char *script, struct spawn s)
@@ -78,6 +92,76 @@ TEST(what_is_more_than_a_pipe_holds_is_fed_and_collected_or_left)
 		assert_int_equal(end.output_bytes, cases[i].bytes);
 		printed(&end, cases[i].kept);
 	}
+}
+
+#define LATER_LINES "second\nthird\n"
+
+/* Runs the script on a line of `bytes` with its newline, and LATER_LINES. */
+static struct spawn_end run_on_lines(const char *script, size_t bytes)
+{
+	struct buf input = { 0 };
+	struct spawn_end end;
+
+	while (input.len < bytes - 1)
+		buf_char(&input, 'x');
+	buf_str(&input, "\n" LATER_LINES);
+	end = run(script, (struct spawn){ .input = input.data,
+					  .input_bytes = input.len,
+					  .first_line_apart = true });
+	buf_free(&input);
+	assert_int_equal(end.status, 0);
+	return end;
+}
+
+/* This pins a behavior of Linux's pipes that no manual promises. If it fails,
+ * handlers that read one line lose posts. */
+TEST(a_reader_of_the_first_line_leaves_the_others_unread)
+{
+	static const char *const readers[] = {
+		"read -r line; echo \"$line\" | wc -c",
+		"head -n 1 | wc -c",
+		"python3 -ISc 'print(len(input()) + 1)'",
+		"dd bs=1M count=1 status=none | wc -c",
+	};
+	const size_t page = (size_t)getpagesize();
+	const size_t sizes[] = { 2, page, page + 1, page + 2, 16 * page - 13 };
+
+	EACH_ROW (i, readers)
+		EACH_ROW (k, sizes) {
+			struct spawn_end end = run_on_lines(readers[i], sizes[k]);
+
+			assert_int_equal(atol(buf_said(&end.output)), sizes[k]);
+			assert_int_equal(end.unread, strlen(LATER_LINES));
+			buf_free(&end.output);
+		}
+}
+
+TEST(a_first_line_apart_costs_other_readers_no_byte)
+{
+	static const char *const readers[] = {
+		"wc -c",
+		"cat /dev/stdin | wc -c",
+		"dd bs=7 status=none | wc -c",
+	};
+
+	EACH_ROW (i, readers) {
+		struct spawn_end end = run_on_lines(readers[i], 4987);
+
+		assert_int_equal(end.unread, 0);
+		printed(&end, "5000\n");
+	}
+}
+
+/* The pipe cannot be made, so the input is a file, which /dev/stdin reopens. */
+TEST(no_byte_of_an_input_file_counts_as_unread)
+{
+	struct spawn_end end;
+
+	splice_fails = true;
+	end = run_on_lines("read -r line; cat /dev/stdin", 2);
+	splice_fails = false;
+	assert_int_equal(end.unread, 0);
+	printed(&end, "x\n" LATER_LINES);
 }
 
 TEST(it_starts_with_clean_signals_and_descriptors)
