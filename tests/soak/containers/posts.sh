@@ -51,6 +51,26 @@ post_outside_the_sandbox() {
 	on shop17 'seedpeer-peer to posts move outside office readings office'
 }
 
+# Posts to a private /tmp wait, because systemd erases it. They arrive once the path is corrected.
+posts_to_a_private_tmp_wait() {
+	on alpha 'printf "%s\n" [queries] "post/private = file:/var/tmp/private" \
+		"post/parcels = folder:/tmp" >>/etc/seedpeer/config.ini
+		systemctl reload seedpeer-peer@any'
+	post_as_ann private waited
+	post_as_ann parcels --file /etc/passwd
+	eventually as_ann 'seedpeer-peer to posts | grep -c "systemd erases" | grep -x 2' shop17
+	on alpha 'install -d -o seedpeer -g seedpeer /var/lib/seedpeer/parcels
+		sed -i -e s,file:/var/tmp/,file:/var/log/seedpeer/, \
+			-e s,folder:/tmp,folder:/var/lib/seedpeer/parcels, /etc/seedpeer/config.ini
+		systemctl restart seedpeer-peer@any'
+	eventually has_the_posts_that_waited
+}
+
+has_the_posts_that_waited() {
+	on alpha 'jq -r .data /var/log/seedpeer/private | xargs | grep -x waited
+		grep ^ann: /var/lib/seedpeer/parcels/shop17/passwd'
+}
+
 post_across_reboots() {
 	shut_down alpha
 	post_as_ann readings queued
@@ -125,8 +145,15 @@ start_without_the_spool() {
 
 purge_both() {
 	as_ann 'seedpeer-peer post backups --file /srv/till/sales --machine office --confirm' shop17
-	on_all "$(maintain 'Removing a machine' 1)"
-	on shop17 "test ! -e $SPOOL"
+	on_all "{ $(maintain 'Removing a machine' 1); } 2>&1 | tee /root/purged"
+	on shop17 "test ! -e $SPOOL; test ! -e /var/lib/seedpeer; test ! -e /var/log/seedpeer"
+}
+
+collected_posts_stay_at_a_purge() {
+	has_the_posts_that_waited
+	on alpha 'ls -A /var/lib/seedpeer | xargs | grep -x parcels
+		ls -A /var/log/seedpeer | xargs | grep -x private
+		grep -cE "/var/(lib|log|spool)/seedpeer remains" /root/purged | grep -x 3'
 	collected linked unlinked farewell
 	as_ann "cat $SPOOL/backups/shop17/sales" | cmp - "$WORK/shop17/srv/till/sales"
 }
@@ -138,6 +165,7 @@ posts() {
 	check_who_may_post_and_read
 	on alpha "mv $READINGS $READINGS.1"
 	post_outside_the_sandbox
+	posts_to_a_private_tmp_wait
 	post_across_reboots
 	collected moved queued last
 	eventually as_ann 'seedpeer-peer doctor' shop17
@@ -147,4 +175,5 @@ posts() {
 	stop_a_tool_before_the_daemon
 	start_without_the_spool
 	purge_both
+	collected_posts_stay_at_a_purge
 }
