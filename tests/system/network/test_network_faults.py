@@ -193,6 +193,27 @@ def test_seeds_drop_a_host_without_a_route_until_that_returns(net):
         wait_until(lambda: cut.address in net.known())
 
 
+def test_one_seed_without_a_route_causes_no_death_of_a_member(net):
+    with Town(net, 3, {"seed.period": "500ms", "seed.verify_connect": "500ms",
+                       "seed.verify_retry": "100ms"}) as town:
+        town.seeds()
+        town.peer(0, settings={
+            "hooks.member_join": "sh -c 'echo $SEEDPEER_ADDRESS >>joins'",
+            "hooks.member_death": "sh -c 'echo $SEEDPEER_ADDRESS >>deaths'"})
+        joins, deaths = net.directory / "joins", net.directory / "deaths"
+        joins.touch()
+        cut, marker = town.peer(1), town.peer(2)
+        wait_until(lambda: {cut.address, marker.address} <= set(joins.read_text().split()))
+        wait_until(lambda: cut.address in net.listed(0))
+        hosts.run([*town.prefix(town.seed_hosts[0]), "ip", "route", "add", "throw",
+                   town.address(1)])
+        wait_until(lambda: net.processes[0].log_has(f"lost +{cut.address} .*no route"))
+        holds(lambda: not deaths.exists(), 2)
+        marker.kill()
+        assert wait_until(lambda: deaths.exists() and deaths.read_text().split()) == [
+            marker.address]
+
+
 # --- losses, delays ----------------------------------------------------------
 
 
