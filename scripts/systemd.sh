@@ -599,7 +599,174 @@ upgrade_ourselves() {
 	eventually on_all "$upgraded"
 }
 
-check_rollouts() {
+check_recipes() {
+	all_applied
+	on_all 'curl -fsS https://localhost/ | grep -x welcome
+		stat -c %a /etc/nginx/conf.d/key.pem | grep -x 600
+		grep -q " spare$" .ssh/authorized_keys; [ ! -e /etc/sudoers.d/operators ]
+		! grep -rl "PRIVATE KEY" /var/lib/seedpeer*'
+	on gamma "$(runs 1.4); grep -x LOCATION=23 /etc/default/location"
+	on delta "$(runs 1.4); sha256sum </opt/app/data | grep '$(as_ann 'sha256sum <app-1.4/data')'"
+}
+
+# interrupt HOW STEP TARGET SOURCE: beta goes down during this step of a push, and boots again.
+interrupt() {
+	local pusher
+	on beta 'touch /run/pause'
+	as_ann "mkdir -p paused; sed 's,^$2 =,& rm /run/pause 2>/dev/null \&\& sleep 8;,' $3 >paused/$3"
+	push "paused/$3" "$4" --machine beta &
+	pusher=$!
+	eventually on beta '[ ! -e /run/pause ]'
+	"$1" beta
+	boot beta
+	wait $pusher
+}
+
+# started_cleanly UNIT: on beta, it started after the agent was ready, and never failed.
+started_cleanly() {
+	on beta "systemctl is-active $1
+		[ \$(systemctl show -P ActiveEnterTimestampMonotonic seedpeer-deploy) -le \\
+			\$(systemctl show -P InactiveExitTimestampMonotonic $1) ]
+		! journalctl -b -u $1 | grep 'Failed with result'"
+}
+
+lose_power_with_bad_files() {
+	follow '3. Push a target'
+	as_ann 'sed -i s/listen/lisen/ site/site.conf'
+	fails_with 'check: .*; restored' interrupt cut_power check site.target site
+	started_cleanly nginx
+	on beta "$(serves 1)"
+	on beta 'sed "s,^key_file.*,&.lost," /etc/seedpeer/config.ini | ssh alpha "cat >~ann/bad.ini"'
+	as_ann 'printf "%s\n" "path = /etc/seedpeer/config.ini" "check = seedpeer-peer check" >ini.target'
+	fails_with 'check: .*; restored' interrupt cut_power check ini.target bad.ini
+	started_cleanly seedpeer-peer@any
+}
+
+leave_a_daemon_running() {
+	as_ann 'printf "%s\n" "path = /opt/daemon" "reload = sleep 600 &" >daemon.target'
+	push daemon.target keys.pub
+	on_all 'systemctl restart seedpeer-deploy; systemctl kill -s KILL --kill-who main seedpeer-deploy'
+	eventually on_all 'systemctl show -P NRestarts seedpeer-deploy | grep -x 1'
+	eventually on_all 'pgrep -cx seedpeer-deploy | grep -x 5; pgrep -xf "sleep 600"'
+}
+
+# reboot_during_a_release: steps that fail because the machine shuts down are not final.
+reboot_during_a_release() {
+	build_releases 30MB
+	follow 'A release'
+	interrupt shut_down reload app.target app-1.4
+	on beta "$(runs 1.4)"
+	interrupt shut_down health app.target app-1.5
+	on beta "$(runs 1.5)"
+}
+
+# reach_the_start_limit: without reset-failed, the operator learns that the service is down.
+reach_the_start_limit() {
+	as_ann 'sed -i "/^reload/s/=.*/= systemctl restart app/; /^timeout/s/20/5/" app.target'
+	push app.target app-1.5 --machine gamma
+	fails_with 'NOT restored' push app.target app-1.6 --machine gamma
+}
+
+# remove_from_a_step: dpkg must not wait for the agent that runs it.
+remove_from_a_step() {
+	as_ann 'printf "%s\n" "path = /opt/end" "reload = dpkg -r seedpeer" "stay_connected = no" >end.target'
+	fails_with no-answer push end.target keys.pub --machine gamma --wait 10
+	eventually on gamma 'dpkg -l seedpeer | grep ^rc; ! pgrep seedpeer'
+}
+
+await_machines() { eventually on_all 'seedpeer-peer --query ping --all --expect 3'; }
+
+read_as_a_user() {
+	local peer='runuser -u nobody -- seedpeer-peer'
+	on gamma 'printf "[control]\nreadable_keys = flags.>\n" >>/etc/seedpeer/config.ini
+		systemctl restart seedpeer-peer@any'
+	await_machines
+	on alpha 'seedpeer-peer --put flags.dark on --confirm --all'
+	on gamma "cd /; $peer get flags.dark | grep -x on
+		$peer values | grep -c . | grep -x 1
+		{ $peer get app.version || echo \$?; } | grep -x 69"
+}
+
+restart_one_by_one() {
+	on_all "$(documented queries 'A rolling restart' 1); cp /run/nginx.pid before"
+	on_all "$(merged queries 'A rolling restart' 1)"
+	on_all "$(documented queries 'A rolling restart' 2)"
+	eventually on alpha "$(documented queries 'A rolling restart' 3)"
+	on_all 'systemctl is-active nginx; ! cmp -s /run/nginx.pid before'
+}
+
+# The recipe of docs/files.md, with its reload. It replaces the value hook and the polkit rule.
+install_a_file() {
+	local recipe=(files 'Installing a file with a hook')
+	on_all "$(documented hooks 'Hook sandbox' 1)
+		$(saved "${recipe[@]}" 1 '>/etc/seedpeer/on-value')
+		sed -i '\$s/\$/ \\&\\& systemctl reload nginx/' /etc/seedpeer/on-value
+		$(merged "${recipe[@]}" 2)
+		$(documented hooks 'Reloading a service' 1)
+		$(documented "${recipe[@]}" 1)"
+	eventually on alpha "seq 100000 >app.tar.zst; $(documented "${recipe[@]}" 2)"
+	on_all 'runuser -u www-data cat /srv/app/app.tar.zst | cmp - <(seq 100000)'
+}
+
+# released_package VERSION: prints its path.
+released_package() {
+	local source
+	source=$(scripts/released.sh "$1")
+	SEEDPEER_BIN=$source/bin "$source/packaging/debian/build.sh" "$1" "$WORK"
+}
+
+# upgrade_one_by_one: by way of 0.16.0, the last release that talks to all earlier ones.
+upgrade_one_by_one() {
+	local deb host
+	add_hook
+	start_traffic first
+	for deb in "$(released_package 0.16.0)" "$package"; do
+		for host in "${HOSTS[@]}"; do
+			install_package "$host" "$deb" "$(maintain Upgrading 1)"
+			await_traffic
+		done
+	done
+	check_network
+	repeat_setup
+	reboot_and_check
+}
+
+# --- the scenarios
+
+setup() {
+	machines_with "$package"
+	use_credential gamma 3
+	on gamma 'systemctl daemon-reload'
+	on alpha "$(guide 2)"
+	on alpha "$(guide 3)"
+	on_all 'seedpeer-peer --members | grep -w "$HOSTNAME"'
+	add_hook
+	start_traffic first
+	rotate_key
+	reload_with_a_credential
+	repeat_setup
+	reboot_and_check
+	start_before_the_network
+}
+
+daily_use() {
+	machines_with "$package"
+	on alpha "$(guide 2)"
+	try_queries
+	roll_out_a_value
+	read_as_a_user
+	restart_one_by_one
+	share_a_file
+	serve_metrics
+	check_env_file peer-any.env 'seedpeer-peer --check' 'seedpeer-peer --doctor'
+	check_env_file seed-node1.env 'seedpeer-seed --check node1'
+	bare_peer
+	stop_the_peer
+	switch_a_machine_off
+	install_a_file
+}
+
+rollouts() {
 	machines_with_agents
 	deploy_a_site
 	join_behind_router
