@@ -127,8 +127,9 @@ TEST(is_read_from_a_json_line)
 	assert_null(read_line(
 		"{'key':'\\u0061','data':'x\\n','version':7,'writer':'w'}",
 		&b));
-	assert_null(
-		read_line("{'key':'b','data':'AP8=','encoding':'base64'}", &b));
+	assert_null(read_line(
+		"{'key':'b','data':'AP8=','encoding':'base64','deleted':false}",
+		&b));
 	assert_null(read_line("{'key':'c','deleted':true,'data':'x'}", &b));
 	rest = bytes_of(&b);
 	assert_true(records_are_valid(rest));
@@ -158,6 +159,10 @@ TEST(is_not_read_from_an_invalid_line)
 		"{'key':'a.*','data':''}",
 		"{'key':'a'}",
 		"{'key':'a','deleted':false}",
+		"{'key':'a','data':'x','deleted':'true'}",
+		"{'key':'a','data':'x','deleted':1}",
+		"{'key':'a','data':'x','deleted':[true]}",
+		"{'key':'a','data':'x','encoding':true}",
 		"{'key':'a','data':1}",
 		"{'key':'a','data':'A','encoding':'base64'}",
 		"{'key':'a','data':'','encoding':'hex'}",
