@@ -208,8 +208,9 @@ def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net, late_disk):
     expected = "is-system-running --wait\nreload\n" + "is-system-running\n" * 2
     wait_until(lambda: log.read_text() == expected)
     # During the next boot, the files appear late, or another program creates the path.
-    for name in ["app", ".seedpeer-app"] * late_disk:
-        (fleet.root / name).rename(fleet.work / name)
+    if late_disk:  # it has the old content too, which is hidden during `reload`
+        fleet.root.joinpath("app").rename(fleet.work / "app")
+        next(host.directory.glob("agent/.seedpeer-app.*")).rename(fleet.work / ".seedpeer-app")
     boot = f"mv app .seedpeer-app {fleet.root}" if late_disk else f"touch {fleet.root}/app"
     (fleet.work / "systemctl").write_text(f"#!/bin/sh\ncd {fleet.work}; {boot}\n")
     host.start_agent(env=env)

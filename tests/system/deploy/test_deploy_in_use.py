@@ -116,6 +116,34 @@ def test_harmless_mounts_do_not(solo):
         assert (seen / "page").read_text() == "3"
 
 
+@pytest.mark.parametrize("shape", ["folder", "kept", "file"])
+def test_steps_that_search_the_parent_find_no_replaced_file(solo, shape):
+    """update-ca-certificates searches like this, and would go on trusting a removed CA."""
+    def source(text):
+        return text if shape == "file" else folder(solo.work / text, **{f"{text}.crt": text})
+
+    def loaded():
+        return [(solo.work / step).read_text().strip() for step in ("reload", "health")]
+
+    search = f"find -L {solo.root} -type f -exec cat {{}} + >{solo.work}/"
+    target = solo.target("app", reload=f"{search}reload; ! grep bad {solo.work}/reload",
+                         health=f"{search}health", **{"keep": "data"} if shape == "kept" else {})
+    for text in "old", "new":
+        solo.applies(target, source(text))
+        assert loaded() == [text] * 2
+    assert solo.fails(target, source("bad")).endswith("; restored")
+    assert loaded() == ["new"] * 2
+    solo.applies(target, "--remove")
+    assert loaded()[0] == "" and not list(solo.first.directory.rglob(".seedpeer-app*"))
+
+
+def test_a_failed_removal_restores_the_parent_that_its_reload_has_deleted(solo):
+    path = folder(solo.root / "conf.d") / "app"
+    target = solo.target("app", path=path, reload=f"! rmdir {path.parent}")
+    solo.applies(target, "1")
+    assert solo.fails(target, "--remove").endswith("; restored")
+
+
 @pytest.mark.sanitize
 def test_the_side_files_of_a_kept_database_stay_and_no_others_come(solo):
     site, target = folder(solo.work / "site", page="1"), solo.target("app", keep="db")

@@ -155,9 +155,25 @@ def test_a_mount_point_fails_unchanged(solo, path, mounted):
     folder(folder(solo.app, file="old") / "inner", data="old")
     solo.restart_agent(prefix=with_mount(solo.root / mounted, solo.root / mounted))
     target = solo.target("app", path=solo.root / path, adopt="yes")
-    source = folder(solo.work / "site") if path == "app" else "1"
+    source = folder(solo.work / "site", file="new") if path == "app" else "1"
     assert re.match("path: .* is a mount point", solo.fails(target, source))
     solo.applies(solo.target("other"), source)
+
+
+def test_on_another_mount_the_old_content_is_hidden_at_its_top_and_survives_a_crash(solo):
+    prefix, path = with_mount(solo.root, solo.root), solo.root / "certificates/app"
+    solo.restart_agent(prefix=prefix)
+    solo.applies(solo.target("app", path=path), "old")
+    solo.first.stop_agent()
+    target = solo.target("app", path=path, reload=f"grep old {path} || kill -KILL $PPID")
+    solo.push(target, solo.source("new"), "--at-once").expect("1 no-agent")
+    solo.first.start_agent(wait=False, expect=None)
+    assert solo.first.agent.wait(60) == -9
+    assert os.listdir(path.parent) == ["app"] and path.read_text() == "new"
+    assert [file.read_text() for file in solo.root.glob(".seedpeer-app.*/app")] == ["old"]
+    solo.withdraw()
+    solo.first.start_agent()
+    assert path.read_text() == "old" and not list(solo.root.rglob(".seedpeer-*"))
 
 
 def test_the_cleanup_deletes_nothing_below_a_mount_point(solo):
@@ -179,7 +195,7 @@ def test_a_file_system_that_cannot_swap_fails_unchanged(solo):
 @pytest.mark.parametrize("path", ["app", "app/file"])
 def test_an_immutable_file_fails_unchanged(solo, path):
     target = solo.target("app", path=solo.root / path, adopt="yes")
-    source = folder(solo.work / "site") if path == "app" else "1"
+    source = folder(solo.work / "site", file="new") if path == "app" else "1"
     file = folder(solo.app, file="old") / "file"
     if subprocess.run(["chattr", "+i", file], check=False).returncode != 0:
         pytest.skip("no immutable files here")
