@@ -66,7 +66,8 @@ def test_an_aside_folder_keeps_its_age_and_expires(net, released):
     solo = Solo(net)
     switch_agent(solo.first, released / "bin/deploy")
     folder(solo.app, foreign="1")
-    aside = Path(solo.applies(solo.target("app", adopt="yes"), folder(solo.work / "site"))["aside"])
+    site = folder(solo.work / "site", page="1")
+    aside = Path(solo.applies(solo.target("app", adopt="yes"), site)["aside"])
     for hours in 719, 721:
         (aside / ".seedpeer-hours").write_bytes(bytes(hours))
         os.utime(aside, (0, 0))

@@ -18,12 +18,28 @@ def test_a_push_names_the_changed_machines_and_warns_of_its_source(net):
 
     solo = Solo(net)
     source = folder(solo.work / "tree")
-    assert b"the source is empty" in said()
     folder(source, a="x" * 131000)
     assert said().startswith(b"deploy: changed: a\n")
     assert said().startswith(b"deploy: no machine changed\n")
     folder(source, copy=solo.key.read_text())
     assert b"contains the signing key" in said()
+
+
+def test_a_folder_without_files_is_refused_unless_prepare_can_fill_it(net):
+    solo = Solo(net)
+    build, target = folder(solo.work / "build", page="1"), solo.target("app")
+    solo.applies(target, build)
+    (build / "page").unlink()
+    for subfolder in ".", "assets":
+        folder(build / subfolder)
+        for command in "push", "bundle":
+            done = solo.first.deploy(command, target, build, "--sign", solo.key)
+            assert (done.returncode, done.stdout) == (2, b"") and b"has no files" in done.stderr
+    assert solo.read("app/page") == ["1"]
+    solo.applies(solo.target("made", prepare="touch $NEW/page"), build)
+    folder(build / "assets", empty="")
+    solo.applies(target, build)
+    assert "the source is empty" in solo.send(solo.target("flag"), "").expect("0 applied").stderr
 
 
 def test_a_diff_shows_content_modes_and_target(net):
