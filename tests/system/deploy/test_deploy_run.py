@@ -178,6 +178,29 @@ def test_a_suspend_counts_against_the_wait(net, clock):
     finish(run).expect("1 timeout")
 
 
+def test_an_unread_file_on_stdin_is_refused_unless_it_is_a_hooks(net):
+    fleet = Solo(net)
+    conf, command = fleet.work / "conf", fleet.note("ran")
+    conf.write_text("one\ntwo\n")
+    with open(conf, "rb", buffering=0) as file, open(os.memfd_create("data"), "wb", 0) as memory:
+        done = fleet.first.deploy("run", command, "--all", "--sign", fleet.key, input=None,
+                                  stdin=file)
+        assert done.returncode == 2 and b"add </dev/null" in done.stderr and fleet.notes() == ""
+        file.readline()  # as in a `while read` loop
+        os.pwrite(memory.fileno(), b"a value", 0)
+        for source in file, memory:
+            done = fleet.run(command, input=None, stdin=source).expect("0 ok")
+            assert "input is not passed" in done.stderr
+        conf.write_text(command)
+        file.seek(0)
+        fleet.run("-", input=None, stdin=file).expect("0 ok")
+        file.seek(0)
+        fleet.run(command, input=None, stdin=file, env={"SEEDPEER_FILE_NAME": "a"}).expect("0 ok")
+        conf.write_text("")
+        fleet.run(command, input=None, stdin=file).expect("0 ok")
+    assert fleet.notes().split() == ["ran"] * 5
+
+
 def test_input_causes_a_warning_and_stays_unread(net):
     fleet, (reader, writer) = Solo(net), os.pipe()
     with open(reader, "rb", buffering=0) as source, open(writer, "wb", buffering=0) as sink:
