@@ -38,7 +38,8 @@ static int copy_without_sigpipe(struct file_call *f, int content, int fd)
 static struct value_result fetch_and_copy_file(struct file_call *f, int fd)
 {
 	int content;
-	struct value_result r = file_fetch(f, &content);
+	struct value_result r = fd >= 0 ? file_fetch_plain(f, &content)
+					: file_fetch(f, &content);
 
 	if (content >= 0 && fd >= 0 &&
 	    (f->error = copy_without_sigpipe(f, content, fd)) != 0)

@@ -84,8 +84,9 @@ class Solo(DeployFleet):
         """Writes a release as any member can."""
         for key, data in (("file~seedpeer.deploy.content", release.content),
                           ("seedpeer.deploy.release", f"{stage}\n{release.text}".encode())):
+            (self.work / "offered").write_bytes(data)
             done = self.first.run("--put", f"{key}.{release.name}.{release.serial}",
-                                  "--file", "-", input=data)
+                                  "--file", str(self.work / "offered"))
             assert done.returncode == 0, done.stderr
 
     def withdraw(self):

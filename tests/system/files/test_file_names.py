@@ -45,13 +45,12 @@ def test_no_name_leaves_the_directory_of_a_download_or_hook(net):
 
 
 @pytest.mark.slow
-def test_upload_warns_of_a_second_file_and_an_empty_stdin(net):
+def test_upload_warns_of_a_second_file(net):
     host, _ = pair(net)
     for name in "a", "b\x1b":
         (host.directory / name).touch()
     warning = host.succeeds("upload", "a", "b\x1b").stderr
     assert rb"'a' is now stored under the name 'b\x1b'" in warning
-    assert b"stdin was empty" in host.succeeds("upload", "-", "a", input=b"").stderr
     for operands in ["a"], ["./a", "a"], ["a", "c"], ["a", "state"], ["-", "a"]:
         assert b"warning" not in host.succeeds("upload", *operands, input=b"x").stderr
 

@@ -49,9 +49,6 @@ def test_a_name_without_the_prefix_gets_a_hint(net):
     host = single(net)
     upload(host, "a")
     assert b"'file~a'" in host.run("get", "a").stderr
-    assert b"stays; its key is 'file~a'" in host.succeeds("delete", "a").stderr
-    for key in "b", "file~a", "a":
-        assert b"its key is" not in host.succeeds("delete", key).stderr
 
 
 def without_holder(net):

@@ -187,7 +187,7 @@ def test_parts_make_way_for_the_installation_of_a_folder(net):
 @pytest.mark.slow
 def test_parts_make_way_only_for_a_download_that_then_fits(net):
     host, disk, holder, clip = screen_with_a_full_disk(net)
-    host.succeeds("download", "own", "../small/index")
+    host.fails(1, "it is a folder", "download", "own", "../small/index")
     host.succeeds("download", clip.key[5:], "elsewhere")
     assert not holder.probed
     host.succeeds("download", clip.key[5:], "../small/clip", "--wait=60")
@@ -233,7 +233,8 @@ def test_an_upload_that_waits_for_room_in_vain_names_the_quota(net):
 
 def test_a_part_that_a_user_asks_for_is_fetched(net):
     host, folder, _ = filled(net)
-    assert host.run("download", "m", "-").returncode == 1
+    done = host.run("download", "m", "-")
+    assert done.returncode == 1 and b"files_quota" in done.stderr
     assert host.succeeds("download", part_name("m", 6), "-").stdout == folder.parts[6].data
 
 

@@ -223,13 +223,21 @@ def test_the_cache_of_another_user_keeps_no_film_and_blocks_no_version(net, mode
     assert shown(host) == {"film": FILM}
 
 
-def test_only_the_download_of_an_index_warns(net):
+def test_only_the_download_of_an_index_is_refused(net, seedpeer, monkeypatch):
     host, _ = pair(net)
     make(host, {}, "www")
     for page in b"1", b"2", b"\0seedpeer folder\n":
         assert "warning" not in publish(host, {"page": page}, "--confirm")
         assert host.succeeds(*DOWNLOAD).stderr == b""
-    assert b"use download --mirror" in host.succeeds("download", "media", "index").stderr
+    monkeypatch.chdir(host.directory)
+    make(host, {"index": b"mine"}, "out")
+    for words in ("download", "media", "out/index"), ("get", "file~media"):
+        host.fails(1, "use download --mirror", *words)
+    with seedpeer.Peer({"receive": "no"}) as peer, open("out/index", "r+b") as file:
+        peer.fetch("file~media")
+        with pytest.raises(IsADirectoryError):
+            peer.get_file("file~media", file)
+    assert (host.directory / "out/index").read_bytes() == b"mine"
     host.succeeds("upload", "site/page")
     assert host.succeeds("download", "page").stderr == b""
 

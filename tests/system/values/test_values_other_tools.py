@@ -24,11 +24,9 @@ def etcd(values):
 
 
 @pytest.mark.sanitize
-def test_a_dash_or_a_file_name_is_stored_with_a_warning(net):
+def test_a_dash_is_refused_and_a_file_name_is_stored_with_a_warning(net):
     host = single(net)
-    for operands, value, advice in ((["k", "-"], "-", "--file -"),
-                                    (["k", "@a.yml"], "@a.yml", "--file PATH"),
-                                    (["k", "-", "--"], "-", "--file -"),
+    for operands, value, advice in ((["k", "@a.yml"], "@a.yml", "--file PATH"),
                                     (["--", "k", "@a.yml"], "@a.yml", None),
                                     (["k", "--", "-"], "-", None),
                                     (["@k", "@"], "@", None),
@@ -38,6 +36,9 @@ def test_a_dash_or_a_file_name_is_stored_with_a_warning(net):
         assert advice in said if advice else "as typed" not in said, operands
         key = "@k" if "@k" in operands else "k"
         assert host.lookup([key]) == {key: value}
+    for operands in ["k", "-"], ["k", "-", "--"], ["file~k", "-"]:
+        host.fails(2, "--file -", "put", *operands, input=b"other")
+    assert host.lookup(["k"]) == {"k": "input"} and host.rows("file~>") == []
     assert b"--file PATH" in host.succeeds("put", "file~k", "@a.yml").stderr
 
 

@@ -1,4 +1,8 @@
-"""Likely slips get a warning, and still succeed."""
+"""Likely slips get a warning, or are kept from doing harm."""
+
+import errno
+import os
+import socket
 
 import pytest
 from value_host import single
@@ -24,10 +28,53 @@ def test_a_key_that_only_looks_owned(net):
     assert host.process.log_text().count(OPEN) == 1
 
 
-def test_a_pattern_that_deletes_keys_of_deployments(net):
+def test_only_a_pattern_that_names_deployments_deletes_their_keys(net):
     host, boots = single(net), "seedpeer.deploy.boots.a"
     host.put(dict.fromkeys([boots, "b", "seedpeer.deploy.release.a.1"], "1"))
-    host.succeeds("upload", "-", "seedpeer.deploy.content.a.1", input=b"1")
-    assert b"deployments" not in host.succeeds("delete", "--matching", boots).stderr
-    done = host.succeeds("delete", "--matching", ">", "file~>")
-    assert done.stdout == b"3\n" and b"deleted 2 keys of deployments" in done.stderr
+    for name in "c", "seedpeer.deploy.content.a.1":
+        host.succeeds("upload", "-", name, input=b"1")
+    assert host.succeeds("delete", "--matching", ">", "file~>", "seedpeer.>").stdout == b"2\n"
+    assert host.succeeds("delete", "--matching", ">", boots).stdout == b"1\n"
+    assert {row["key"] for row in host.rows(">", "file~>")} == {
+        "seedpeer.deploy.release.a.1", "file~seedpeer.deploy.content.a.1"}
+    host.succeeds("delete", "--matching", "seedpeer.deploy.>", "file~seedpeer.deploy.>")
+    assert host.rows(">", "file~>") == []
+
+
+def test_an_empty_pipe_replaces_nothing(net, seedpeer, monkeypatch):
+    host = single(net)
+    monkeypatch.chdir(host.directory)
+    (host.directory / "empty").touch()
+    for *words, key in [("upload", "-", "a", "file~a"), ("upload", "/dev/stdin", "a", "file~a"),
+                        ("put", "file~a", "--file", "-", "file~a"),
+                        ("put", "b", "--file", "-", "b"),
+                        ("put", "b", "--file", "/dev/stdin", "b")]:
+        host.succeeds(*words, input=b"tea")
+        host.fails(1, "the pipe is empty", *words, input=b"")
+        assert host.succeeds("get", key).stdout == b"tea"
+        with open("empty", "rb") as empty:
+            host.succeeds(*words, input=None, stdin=empty)
+        assert host.succeeds("get", key).stdout == b""
+    with seedpeer.Peer({"receive": "no"}) as peer:
+        for reader, writer in os.pipe(), [end.detach() for end in socket.socketpair()]:
+            os.close(writer)
+            with open(reader, "rb", buffering=0) as pipe, pytest.raises(OSError) as error:
+                peer.put_file("file~c", pipe)
+            assert error.value.errno == errno.ENODATA
+        assert peer.values("file~c") == []
+
+
+def test_no_interface_takes_the_name_of_a_file_for_a_deleted_value(net, seedpeer, monkeypatch):
+    host, reason = single(net), "only a file has this name; its key is 'file~a'"
+    monkeypatch.chdir(host.directory)
+    host.succeeds("upload", "-", "a", input=b"secret")
+    host.put({"a": "1"})
+    host.succeeds("delete", "a")
+    host.fails(1, reason, "delete", "a")
+    done = host.run("--to", str(host.port), "delete", "a")
+    assert done.returncode == 1 and reason.encode() in done.stdout + done.stderr
+    assert host.call("DELETE", "/v1/values/a")[0] == 403
+    with seedpeer.Peer({"receive": "no"}) as peer, pytest.raises(PermissionError, match=reason):
+        peer.delete("a")
+    for key in "b", "file~a", "a":
+        host.succeeds("delete", key)
