@@ -33,7 +33,7 @@ def test_all_lists_have_the_same_releases_in_order():
 def test_each_expected_difference_names_an_upgrade_step():
     changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
     section = changelog.partition(f"### Upgrading from {LATEST}\n")[2].partition("\n#")[0]
-    steps = re.findall(r"^\* \*\*(.+?)\.?\*\*", section, re.M)
+    steps = re.findall(r"^\| \*\*(.+?)\.?\*\*", section, re.M)
     expected = runpy.run_path(ROOT / "tests/compat/expected_differences.py")["EXPECTED"]
     assert {test: step for test, step in expected.items() if step not in steps} == {}
 
