@@ -302,7 +302,7 @@ def test_who_publishes_says_that_nobody_took_the_last_lines(follower):
     neighbor.send_signal(signal.SIGSTOP)
     sender.say("lost\n" * 60)
     published(sender, 61)
-    assert sender.ends() == 0  # it was told to
+    assert sender.ends() == 1
     assert sender.err().endswith(" unconfirmed: no neighbor said that it has all messages\n")
 
 
@@ -321,7 +321,7 @@ def test_who_publishes_waits_a_moment_for_a_slow_neighbor(follower, slow_clock):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
-def test_a_neighbor_that_leaves_as_well_is_no_failure(follower, number):
+def test_a_neighbor_that_leaves_as_well_gives_0_only_if_it_has_confirmed(follower, number):
     neighbor, sender = follower
     neighbor.send_signal(signal.SIGSTOP)
     sender.say("gone\n")
@@ -330,7 +330,8 @@ def test_a_neighbor_that_leaves_as_well_is_no_failure(follower, number):
     neighbor.killed = number == signal.SIGKILL
     neighbor.send_signal(number)
     neighbor.send_signal(signal.SIGCONT)
-    assert sender.wait() == 0
+    assert sender.wait() == int("unconfirmed" in sender.err())
+    assert sender.wait() == 1 or number == signal.SIGTERM
 
 
 def test_a_peer_leaves_though_seeds_and_neighbors_hang(net):
