@@ -78,7 +78,7 @@ def test_an_endless_writer_does_not_prevent_the_stop(shop):
     assert post.wait() == 0
 
 
-def test_a_daemon_that_is_always_slow_gets_one_more_call_and_the_rest_of_the_pipe(net):
+def test_a_daemon_that_is_always_slow_gets_the_calls_of_5_s_and_the_rest_of_the_pipe(net):
     shop = PostingShop(net, faulty_disk=True)
     shop.queue(["earlier"])
     with shop.disk("slow", 800):
@@ -91,7 +91,8 @@ def test_a_daemon_that_is_always_slow_gets_one_more_call_and_the_rest_of_the_pip
             reached()
             signal_when_blocked(shop, post, ["yes", "x" * 32767])
         assert post.wait(60) == 0
-    assert shop.status()["posts_waiting"] <= 4 + 4 + 2  # a call has 128 KiB, a pipe 64 KiB
+    calls = 5000 // 800 + 1
+    assert shop.status()["posts_waiting"] <= 4 + 4 * calls + 2  # a call has 128 KiB, a pipe 64
 
 
 def test_send_reports_the_lines_that_a_frozen_daemon_kept_it_from_reading(shop):
@@ -104,3 +105,20 @@ def test_send_reports_the_lines_that_a_frozen_daemon_kept_it_from_reading(shop):
     status = send.wait(60)
     shop.process.send_signal(signal.SIGCONT)
     assert status != 0 and "not published" in send.err()
+
+
+@pytest.mark.parametrize("command, counter", [(POST, "posts_waiting"),
+                                              (["send"], "store_messages")], ids=["post", "send"])
+def test_a_writer_has_seconds_to_flush_and_its_first_lines_do_not_wait(net, command, counter):
+    shop = PostingShop(net)
+    reader = shop.pipeline(*command)
+    reader.say("first\n")
+    shop.wait_status(**{counter: 1})
+    reader.send_signal(signal.SIGTERM)
+    reader.say("second\n")
+    wait_until(passed(1.5))
+    shop.wait_status(**{counter: 2})
+    reader.say("last\n")
+    reader.popen.stdin.close()
+    assert reader.wait() == 0
+    shop.wait_status(**{counter: 3})
