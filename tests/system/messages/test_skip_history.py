@@ -130,17 +130,25 @@ def test_a_clock_that_jumps_ahead_while_the_daemon_is_down_skips_nothing(net, cl
     assert done.stdout == b"new\n"
 
 
-def test_a_checkpoint_keeps_its_history_and_only_new_workers_warn_of_catch_up(net):
+@pytest.mark.parametrize("daemon_catches_up", ["yes", "no"])
+def test_no_catch_up_starts_a_new_checkpoint_at_the_present(net, daemon_catches_up):
+    host, other, _ = pair(net, gossip__catch_up=daemon_catches_up)
+    other.send(["old"])
+    host.wait_status(store_messages=1)
+    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--wait", "1")
+    assert (done.returncode, done.stdout) == (0, b"") and b"warning" not in done.stderr
+    host.down()
+    other.send(["missed"])
+    host.up()
+    expect(host, ["missed"], *RESUME, *NO_CATCH_UP)
+
+
+def test_a_checkpoint_keeps_its_history(net):
     host = single(net)
     send_history(host, list("abcd"))
-    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--exec", "cat", "--count", "1")
-    assert done.stdout == b"a\n" and b"ignores catch_up = no" in done.stderr
+    expect(host, ["a"], *RESUME)
     expect(host, ["b"], *SKIP, *NO_CATCH_UP)
-    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--exec", "cat", "--count", "1")
-    assert (done.stdout, done.stderr) == (b"c\n", b"")
-    (host.directory / "marks/printed").unlink()
-    done = host.run("receive", *RESUME, *NO_CATCH_UP, "--count", "1")
-    assert (done.stdout, done.stderr) == (b"a\n", b"")
+    expect(host, ["c"], *RESUME, *NO_CATCH_UP)
     for head in sealed("seedpeer-printed-1 x "), "seedpeer-printed-1 1 1 00000000\n":
         (host.directory / "marks/printed").write_text(head)
         done = host.run("receive", *SKIP, "--count", "1")

@@ -132,6 +132,15 @@ def test_a_reader_resumes_behind_its_last_commit(net, seed, clients):
     assert read("") == "6"
 
 
+def test_no_catch_up_starts_a_new_checkpoint_at_the_present(net, seed):
+    start_daemon(net)
+    settings = {"since_last": True, "peer.state_dir": "reader", "gossip.catch_up": False}
+    assert net.run(PEER, "--send", "old").returncode == 0
+    python(net, f"Peer({settings}).close()")
+    assert net.run(PEER, "--send", "missed").returncode == 0
+    assert python(net, f"p = Peer({settings}); print(p.receive(60).data.decode())") == "missed"
+
+
 @pytest.mark.parametrize("clients", [{}, {"control.clients": "no"}], ids=["client", "member"])
 def test_stop_ends_the_wait_for_the_member_list(net, seed, clients):
     daemon = start_daemon(net)
