@@ -3,9 +3,10 @@
 import time
 from functools import partial
 
+import pytest
 from api_host import ApiHost
 from deadlines import run_briefly
-from journal_host import JournalHost, single
+from journal_host import JournalHost, cut_off, single
 from net import PEER, SLOW, freeze, wait_until
 from shifted_clock import ShiftedClock
 
@@ -71,6 +72,26 @@ def test_receive_warns_only_if_its_daemon_has_no_neighbor(net):
     host.restart()  # the seed now lists it alone, but it knows the shop
     host.send(["refund"])
     receive_until(host, b"sale\nrefund\n", b"has no neighbor")
+
+
+@pytest.mark.parametrize("options, status", [
+    ((), 69), (("--count", "1"), 69), (("--exec", "cat"), 69),
+    (("--since-last", "--set", "peer.state_dir=marks"), 0)])
+def test_an_offline_receive_that_prints_nothing_fails_without_a_checkpoint(net, options, status):
+    host, _ = cut_off(net)
+    host.send(["sale"])
+    run_briefly(partial(host.run, "receive", "--topic", "recalls", *options),
+                lambda done: (done.returncode, done.stdout) == (status, b"")
+                and b"has no neighbor" in done.stderr)
+
+
+def test_a_receive_without_a_daemon_fails_if_its_neighbor_has_left_and_nothing_matched(net):
+    host = single(net)
+    host.send(["sale"])
+    receive = net.peer("--receive", "--topic", "recalls", "--wait", str(5 * SLOW), expect=69)
+    wait_until(lambda: receive.log_has(" in +Message "))
+    host.down()
+    assert receive.wait() == 69
 
 
 def test_receive_does_not_warn_on_the_only_machine(net):

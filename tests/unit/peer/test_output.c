@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 
 /* What the output tells main: linked instead of main.c. */
 static atomic_int finished_with = -1;
@@ -33,6 +34,8 @@ struct fixture {
 	int read_fd, write_fd;
 	FILE *in; /* reads read_fd line by line */
 	struct identity run;
+	bool checkpoint; /* `told` counts only with one */
+	int64_t late_ms;
 };
 
 static char thousand[1001]; /* a text that long */
@@ -94,6 +97,9 @@ static void open_pipe(struct fixture *f)
 	f->write_fd = fd[1];
 	f->in = fdopen(dup(fd[0]), "r");
 	memset(thousand, 'x', sizeof thousand - 1);
+	f->peer.status = -1;
+	f->checkpoint = false;
+	f->late_ms = 0;
 	f->run.incarnation = 77;
 	f->run.addr = local_addr(ADDR_V4);
 	f->run.addr.port = 4000;
@@ -114,7 +120,9 @@ static void start(struct fixture *f, size_t max_bytes, uint64_t count,
 				   .count = count,
 				   .json = json,
 				   .peer = &f->peer,
-				   .printed = on_printed };
+				   .late_ms = f->late_ms,
+				   .printed = f->checkpoint ? on_printed
+							    : NULL };
 	static const struct config config = { .gossip.runs_max = 8 };
 	struct sub_options o = { .config = &config,
 				 .filter = "",
@@ -163,6 +171,27 @@ static uint64_t print_until_slow(struct fixture *f, uint64_t seq)
 	while (!print(f, seq++, thousand))
 		assert_true(seq < 100000);
 	return seq;
+}
+
+/* Another reader, and what is written for it; the one before goes away. */
+static void use_instead(struct fixture *f, int read_fd, int write_fd)
+{
+	fclose(f->in);
+	f->in = fopen("/dev/null", "r");
+	dup2(read_fd, f->read_fd);
+	dup2(write_fd, f->write_fd);
+	close(read_fd);
+	close(write_fd);
+}
+
+/* Unlike a pipe, a socket gets many lines at a time even with a checkpoint. */
+static void use_socket_with_checkpoint(struct fixture *f)
+{
+	int fd[2];
+
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, fd), 0);
+	use_instead(f, fd[0], fd[1]);
+	f->checkpoint = true;
 }
 
 FIXTURE(open_pipe, close_pipe);
@@ -274,6 +303,7 @@ FIXTURE_TEST(it_may_end_in_the_middle_of_a_batch)
 {
 	char got[64];
 
+	use_socket_with_checkpoint(f);
 	start(f, 1 << 20, 5, false);
 	print_together(f, 1, 3, "a");
 	print_together(f, 4, 9, "b");
@@ -283,17 +313,6 @@ FIXTURE_TEST(it_may_end_in_the_middle_of_a_batch)
 	assert_int_equal(read(f->read_fd, got, sizeof got), 10);
 	assert_memory_equal(got, "a\na\na\nb\nb\n", 10);
 	assert_int_equal(atomic_load(&told), 5); /* the others come next time */
-}
-
-/* Another reader, and what is written for it; the one before goes away. */
-static void use_instead(struct fixture *f, int read_fd, int write_fd)
-{
-	fclose(f->in);
-	f->in = fopen("/dev/null", "r");
-	dup2(read_fd, f->read_fd);
-	dup2(write_fd, f->write_fd);
-	close(read_fd);
-	close(write_fd);
 }
 
 /* TCP says it in another way than a pipe when something was not read. */
@@ -335,6 +354,7 @@ FIXTURE_TEST(closing_does_not_wait_for_a_reader_that_sleeps)
 	uint64_t left;
 
 	for (unsigned together = 1; together <= 1000; together *= 10) {
+		use_socket_with_checkpoint(f);
 		start(f, 16 << 20, 0, false);
 		atomic_store(&told, 0);
 		for (uint64_t i = 1; i <= 1000; i += together)
@@ -424,6 +444,7 @@ FIXTURE_TEST(what_is_lost_stands_in_its_place_or_on_stderr)
 FIXTURE_TEST(evicted_messages_enter_the_checkpoint_only_through_a_daemon)
 {
 	catch_stderr();
+	f->checkpoint = true;
 	for (int attached = 1; attached >= 0; attached--) {
 		f->peer.run.attached = attached;
 		atomic_store(&told, 0);
@@ -466,32 +487,145 @@ FIXTURE_TEST(close_writes_the_backlog_to_a_reader_that_wakes_up)
 	thread_join(reader);
 }
 
-/* --- lines that stay in the pipe ---------------------------------------- */
+/* --- a pipe with a checkpoint ------------------------------------------- */
 
-static void print_unread_line(struct fixture *f)
+static int unread(const struct fixture *f)
 {
+	int bytes = 0;
+
+	assert_int_equal(ioctl(f->read_fd, FIONREAD, &bytes), 0);
+	return bytes;
+}
+
+static int pipe_size(const struct fixture *f)
+{
+	return fcntl(f->read_fd, F_GETPIPE_SZ);
+}
+
+/* Queues three lines "job", and waits until the first is in the pipe. */
+static void offer_jobs(struct fixture *f)
+{
+	int before = unread(f);
+
+	f->checkpoint = true;
 	start(f, 1 << 20, 0, false);
-	print(f, 1, "job");
-	assert_int_equal(poll(&(struct pollfd){ f->read_fd, POLLIN, 0 }, 1, -1),
-			 1);
-	while (!output_is_empty(f->output))
-		(void)poll(NULL, 0, 1);
+	print_together(f, 1, 3, "job");
+	EVENTUALLY(unread(f) > before);
 }
 
-FIXTURE_TEST(a_stop_waits_for_the_reader_only_while_lines_are_unread)
+/* Reads as a buffered reader does: all that is there, and at least a byte. */
+static const char *gulp(struct fixture *f)
 {
-	int64_t begun_ms = clock_ms();
+	static char got[65536];
+	ssize_t n = read(f->read_fd, got, sizeof got - 1);
 
-	print_unread_line(f);
-	assert_true(output_await_reader(f->output));
-	assert_true(clock_ms() - begun_ms >= 250);
-	assert_string_equal(line_of(f), "job\n");
-	assert_false(output_await_reader(f->output));
+	assert_compare(n, >, 0);
+	got[n] = '\0';
+	return got;
 }
 
-FIXTURE_TEST(the_lines_of_an_earlier_writer_are_not_awaited)
+FIXTURE_TEST(a_buffered_reader_gets_one_line_at_a_time)
 {
+	offer_jobs(f);
+	for (unsigned taken = 0; taken < 3; taken++) {
+		EVENTUALLY(unread(f) > 0);
+		assert_int_equal(atomic_load(&told), taken);
+		assert_false(output_is_empty(f->output));
+		assert_string_equal(gulp(f), "job\n");
+	}
+	EVENTUALLY(output_is_empty(f->output));
+	assert_int_equal(atomic_load(&told), 3);
+}
+
+FIXTURE_TEST(the_pipe_is_shrunk_only_until_the_stop)
+{
+	int size = fcntl(f->read_fd, F_SETPIPE_SZ, 2 * pipe_size(f));
+
+	offer_jobs(f);
+	EVENTUALLY(pipe_size(f) == getpagesize());
+	for (int i = 0; i < 3; i++)
+		gulp(f);
+	stop(f, SOON);
+	assert_int_equal(pipe_size(f), size);
+}
+
+FIXTURE_TEST(a_stop_takes_an_untouched_line_back)
+{
+	offer_jobs(f);
+	gulp(f);
+	EVENTUALLY(unread(f) > 0);
+	stop(f, clock_ms());
+	assert_int_equal(unread(f), 0);
+	assert_int_equal(atomic_load(&told), 1);
+}
+
+FIXTURE_TEST(a_stop_leaves_a_begun_line_whole_and_does_not_count_it)
+{
+	char first;
+
+	offer_jobs(f);
+	assert_int_equal(read(f->read_fd, &first, 1), 1);
+	stop(f, clock_ms());
+	assert_string_equal(gulp(f), "ob\n");
+	assert_int_equal(atomic_load(&told), 0);
+}
+
+/* The other writer's line is as long as ours, which the reader has taken. */
+FIXTURE_TEST(a_stop_leaves_the_line_of_another_writer)
+{
+	char ours[4];
+
+	offer_jobs(f);
+	assert_int_equal(write(f->write_fd, "log\n", 4), 4);
+	assert_int_equal(read(f->read_fd, ours, 4), 4);
+	stop(f, clock_ms());
+	assert_int_equal(unread(f), 4);
+	assert_string_equal(gulp(f), "log\n");
+}
+
+FIXTURE_TEST(a_line_that_its_reader_leaves_behind_does_not_count)
+{
+	offer_jobs(f);
+	use_instead(f, open("/dev/null", O_RDONLY), dup(f->write_fd));
+	assert_int_equal(stop(f, SOON), 0);
+	assert_int_equal(atomic_load(&told), 0);
+}
+
+FIXTURE_TEST(a_long_line_enters_a_shrunk_pipe_whole_and_is_taken_back)
+{
+	static char text[20000];
+
+	memset(text, 'x', sizeof text - 1);
+	offer_jobs(f);
+	EVENTUALLY(pipe_size(f) == getpagesize());
+	print(f, 4, text);
+	for (int i = 0; i < 3; i++)
+		gulp(f);
+	EVENTUALLY(unread(f) > 0);
+	assert_int_equal(unread(f), sizeof text);
+	stop(f, clock_ms());
+	assert_int_equal(unread(f), 0);
+	assert_int_equal(atomic_load(&told), 3);
+}
+
+FIXTURE_TEST(a_reader_that_waits_for_our_end_gets_all_lines)
+{
+	int size = pipe_size(f);
+
+	f->late_ms = 20;
 	assert_int_equal(write(f->write_fd, "head\n", 5), 5);
-	start(f, 1 << 20, 0, false);
-	assert_false(output_await_reader(f->output));
+	offer_jobs(f);
+	EVENTUALLY(atomic_load(&told) == 3);
+	assert_int_equal(pipe_size(f), size);
+	stop(f, SOON);
+	assert_string_equal(gulp(f), "head\njob\njob\njob\n");
+}
+
+FIXTURE_TEST(a_reader_that_has_begun_is_never_taken_for_a_late_one)
+{
+	f->late_ms = 1500;
+	offer_jobs(f);
+	gulp(f);
+	(void)poll(NULL, 0, 1800);
+	assert_string_equal(gulp(f), "job\n");
 }
