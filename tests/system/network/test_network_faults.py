@@ -197,11 +197,12 @@ def test_one_seed_without_a_route_causes_no_death_of_a_member(net):
     with Town(net, 3, {"seed.period": "500ms", "seed.verify_connect": "500ms",
                        "seed.verify_retry": "100ms"}) as town:
         town.seeds()
-        town.peer(0, settings={
+        watcher = town.peer(0, settings={
             "hooks.member_join": "sh -c 'echo $SEEDPEER_ADDRESS >>joins'",
             "hooks.member_death": "sh -c 'echo $SEEDPEER_ADDRESS >>deaths'"})
         joins, deaths = net.directory / "joins", net.directory / "deaths"
         joins.touch()
+        watcher.wait_log("members following")  # earlier members do not count as joins
         cut, marker = town.peer(1), town.peer(2)
         wait_until(lambda: {cut.address, marker.address} <= set(joins.read_text().split()))
         wait_until(lambda: cut.address in net.listed(0))
