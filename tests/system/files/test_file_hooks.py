@@ -3,7 +3,7 @@
 import pytest
 from file_fleet import HOOKED, contents, put
 from machine_helpers import verdicts
-from net import PEER, holds, wait_until
+from net import PEER, wait_until
 from rollout_helpers import began, fleet, wait_began
 from value_host import Session, base64_of, single
 
@@ -44,7 +44,7 @@ def test_a_hook_fails_without_room_or_journal_and_recovers(net):
     wait_began(b, "file~x=data")
     b.wait_status(values_failed=0)
     assert b.diagnosis("files") == []
-    holds(lambda: c.process.log_text().count("value cannot run") < 2, 1.5, "no futile retry")
+    wait_until(lambda: c.process.log_text().count("value cannot run") > 1, what="a retry")
 
 
 @pytest.mark.slow

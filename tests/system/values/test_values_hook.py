@@ -34,22 +34,17 @@ def test_it_runs_once_for_each_change_of_its_keys(net):
 @pytest.mark.parametrize("ending, logged", [("exit 1", "ended with status 1"),
                                             ("kill -USR1 $$", "was killed by signal")],
                          ids=["status", "signal"])
-def test_a_failed_run_is_repeated_at_a_reload_a_write_and_a_start(net, ending, logged):
+def test_a_failed_run_is_repeated_by_itself_and_after_a_start(net, ending, logged):
     host = single(net, **WITH_HOOK)
     (host.directory / "ending").write_text(ending + "\n")
-    host.put({"a": "1"})
-    host.process.wait_log(logged)
-    host.reload()
-    host.wait_runs(*["a 1"] * 2)
-    wait_until(lambda: host.process.log_text().count(logged) == 2)
-    host.put({"a": "1"})
-    host.wait_runs(*["a 1"] * 3)
-    wait_until(lambda: host.process.log_text().count(logged) == 3)
+    assert host.run("put", "a", "1", "--applied", "--wait=1h").returncode == 1
+    wait_until(lambda: host.process.log_text().count(logged) > 1)
+    host.down()
+    failed = host.runs()
     (host.directory / "ending").unlink()
-    host.restart()
-    host.wait_runs(*["a 1"] * 4)
+    host.up().wait_runs(*failed, "a 1")
     host.put({"a": "1", "b": "2"})
-    host.wait_runs(*["a 1"] * 4, "b 2")
+    host.wait_runs(*failed, "a 1", "b 2")
 
 
 def test_a_command_that_cannot_start_has_handled_nothing(net):

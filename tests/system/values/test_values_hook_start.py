@@ -45,19 +45,16 @@ def test_a_single_machine_waits_only_for_the_seeds(net):
 
 
 @pytest.mark.slow
-def test_the_end_of_the_wait_runs_stored_values_and_repeats_no_failure(net):
+def test_the_end_of_the_wait_runs_stored_values_beside_a_failure(net):
     host = restarted_with_stale_value(net)
     (host.directory / "ending").write_text("exit 1\n")
     host.put({"local": "1"})
     host.process.wait_log(FAILED)
     answer_as_neighbor(host)
-    host.wait_runs("local 1", "version withdrawn")
-    host.put({"last": "1"})
-    host.wait_runs("local 1", "version withdrawn", "last 1")
-    host.wait_status(values_failed=3)
-    host.reload()
-    host.wait_runs("local 1", "version withdrawn", "last 1",
-                   "version withdrawn", "local 1", "last 1")
+    host.wait_status(values_failed=2)
+    (host.directory / "ending").unlink()
+    host.wait_status(values_failed=0)
+    assert host.runs()[0] == "local 1" and set(host.runs()) == {"local 1", "version withdrawn"}
 
 
 @pytest.mark.slow

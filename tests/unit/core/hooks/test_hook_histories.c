@@ -8,7 +8,8 @@ struct history {
 	/* The rest is what must hold for the key after the events. */
 	enum apply_state state;
 	bool failure_counts; /* the queue counts it among the failed keys */
-	bool run_is_due;     /* at once; otherwise no run is planned at all */
+	bool run_is_due;     /* at once */
+	bool pauses; /* a run is due later; with neither, none is planned */
 };
 
 static const char *const state_names[] = {
@@ -43,7 +44,7 @@ static struct outcome expected_outcome(const struct history *h)
 		.state = h->state,
 		.tasks = h->state == APPLY_APPLIED ? 0 : 1,
 		.failures = h->failure_counts ? 1 : 0,
-		.wait_ms = h->run_is_due ? 0 : -1,
+		.wait_ms = h->run_is_due ? 0 : (h->pauses ? 1 : -1),
 		.promises_retry = h->state == APPLY_FAILED && h->run_is_due,
 	};
 }
@@ -166,12 +167,13 @@ TEST(a_new_command_or_a_rerun_voids_a_success)
 TEST(a_failure_counts_until_a_success)
 {
 	static const struct history rows[] = {
-		{ "a failed run is not repeated by itself",
+		{ "a failed run is repeated after a pause",
 		  .events = "write 1, begin, fail", .state = APPLY_FAILED,
-		  .failure_counts = true },
+		  .failure_counts = true, .pauses = true },
 		{ "a deletion can fail too",
 		  .events = "write 1, begin, succeed, delete, begin, fail",
-		  .state = APPLY_FAILED, .failure_counts = true },
+		  .state = APPLY_FAILED, .failure_counts = true,
+		  .pauses = true },
 		{ "the same data, written during the run, earns another",
 		  .events = "write 1, begin, write 1, fail",
 		  .state = APPLY_FAILED, .failure_counts = true,
@@ -190,7 +192,8 @@ TEST(a_failure_counts_until_a_success)
 		  .run_is_due = true },
 		{ "a reload earns only one run",
 		  .events = "write 1, begin, reload, fail, begin, fail",
-		  .state = APPLY_FAILED, .failure_counts = true },
+		  .state = APPLY_FAILED, .failure_counts = true,
+		  .pauses = true },
 		{ "a rerun after the failure",
 		  .events = "write 1, begin, fail, rerun",
 		  .state = APPLY_FAILED, .failure_counts = true,
@@ -362,13 +365,16 @@ TEST(a_hook_that_reloads_its_daemon_comes_to_rest)
 	static const struct history rows[] = {
 		{ "the hook reloads during each run",
 		  .events = "write 1, 4 times (begin, reload, fail)",
-		  .state = APPLY_FAILED, .failure_counts = true },
+		  .state = APPLY_FAILED, .failure_counts = true,
+		  .pauses = true },
 		{ "the hook reloads after each run",
 		  .events = "write 1, 4 times (begin, fail, reload)",
-		  .state = APPLY_FAILED, .failure_counts = true },
+		  .state = APPLY_FAILED, .failure_counts = true,
+		  .pauses = true },
 		{ "the hook reloads late in each slow run",
 		  .events = "write 1, 4 times (begin, wait 5 s, reload, fail)",
-		  .state = APPLY_FAILED, .failure_counts = true },
+		  .state = APPLY_FAILED, .failure_counts = true,
+		  .pauses = true },
 		{ "a reload 5 s later is not the hook's, and counts",
 		  .events = "write 1, 4 times (begin, fail, reload), wait 5 s, "
 			    "reload",
