@@ -9,6 +9,7 @@
 
 static const struct config_retired_key retired_keys[] = {
 	{ "gossip", "hole_wait", NULL, NULL },
+	{ "hooks", "replay", NULL, NULL },
 	{ "peer", "relay", "store", "use_relay" },
 	/* Only in a file, and only if its value is auto, yes or no. Any other
 	 * value defines a query named relay. */

@@ -8,7 +8,6 @@ from subprocess import PIPE
 import noise
 import pytest
 from compression_helpers import keyed_machine, link_kind, make_distant
-from hook_helpers import expect, expect_replay, handle, keeper, start, stop
 from machine_helpers import is_listed, machine, ping
 from members import changes, follow, listed
 from net import PEER, wait_until
@@ -148,25 +147,6 @@ def test_old_daemons_are_in_the_map(net, releases, keyed):
     assert all("version" in peer for peer in picture["peers"])
     traced = net.run(PEER, "-c", str(net.config), *net.options({}), "--trace", input=b"hello\n")
     assert b"5 of 5 peers have it" in traced.stdout
-
-
-@pytest.mark.parametrize("persist", ["yes", "no"])
-def test_an_old_neighbor_causes_a_replay_only_if_it_stayed_up(net, releases, persist):
-    def old_keeper():
-        releases.version = OLD
-        daemon = keeper(net)
-        releases.version = NEW
-        return daemon
-
-    net.start_seeds(1)
-    other, peer = old_keeper(), start(net, store__persist=persist)
-    handle(net, other, "a")
-    stop(peer)
-    peer = start(net, store__persist=persist)
-    expect(net, "a")
-    stop(peer, other)
-    other = old_keeper()
-    expect_replay(net, start(net, store__persist=persist), other)
 
 
 @pytest.mark.parametrize("kind", ["folded", "compressed"])

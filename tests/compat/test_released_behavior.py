@@ -102,7 +102,8 @@ def test_a_hook_that_a_crash_of_all_machines_interrupts(net, seed, released, ver
         hold.unlink()
     host.up(**program).send(["new"])
     wait_until(lambda: "new" in ran())
-    again = ["interrupted"] if resume else []
+    # See the upgrade step on hooks that resume in CHANGELOG.md.
+    again = ["interrupted"] if resume or version == NEW else []
     assert ran() == ["handled", "interrupted", *again, "new"]
 
 

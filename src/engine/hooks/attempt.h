@@ -1,5 +1,5 @@
 /* Runs the hook once for a message or a loss, and decides whether to retry it
- * according to [hooks] message_retry_for. */
+ * or to give it up. */
 #ifndef HOOKS_ATTEMPT_H
 #define HOOKS_ATTEMPT_H
 

@@ -170,6 +170,7 @@ def lost_settings(old, new, chosen=()):
     A retired key must have passed its value to its successor, if it has one."""
     old = dict(old)
     old.pop("gossip.hole_wait", None)
+    old.pop("hooks.replay", None)
     old.pop("queries.relay", None)  # a printed stand-in, which repeats store.use_relay
     if "peer.relay" in old:
         old.setdefault("store.use_relay", old.pop("peer.relay"))

@@ -28,22 +28,14 @@ def keeper(net, name="keeper"):
     return net.peer(wait=True, settings={"peer.state_dir": name, **DIALED})
 
 
-def saved(net, neighbor):
-    """Waits until the daemon has saved this neighbor, which it does after its backlog."""
-    path = net.directory / "state/hooks.neighbors"
-    wait_until(lambda: f"{neighbor.address} " in path.read_text(), what="a saved neighbor")
-
-
 def handle(net, other, *words):
     """Publishes the words, and waits until the hook has run for them."""
-    saved(net, other)
     publisher(net, other)(*words)
     expect(net, " ".join(words))
 
 
-def expect_replay(net, peer, other, words=""):
+def expect_only(net, peer, other, words=""):
     """Checks that the hook has run for only these words when a new message reaches it."""
-    saved(net, other)
     net.wait_connected([peer, other])
     expect(net, words)  # a new message could overtake them
     publisher(net, other)("new")

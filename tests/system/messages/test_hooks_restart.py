@@ -4,16 +4,16 @@ import os
 import signal
 
 import pytest
-from hook_helpers import HOOK, expect, publisher
+from hook_helpers import HOOK, expect, expect_only, handle, keeper, publisher
 from net import PEER, wait_until
 from timers import DIALED
 
 
-def start(net, events=("message", "lost"), resume="yes", **settings):
+def start(net, events=("message", "lost"), **settings):
     (net.directory / "hook").write_text(HOOK)
     (net.directory / "ran").write_text("")
     return net.peer(wait=True, settings={
-        "peer.state_dir": "state", "hooks.resume": resume, "hooks.timeout": "1h",
+        "peer.state_dir": "state", "hooks.timeout": "1h",
         **{f"hooks.{event}": "sh hook" for event in events},
         **{key.replace("__", "."): value for key, value in settings.items()}})
 
@@ -42,48 +42,60 @@ def test_resume_repeats_only_an_interrupted_hook(net, stop, repeated):
     expect(net, f"{repeated} c d")
 
 
+@pytest.mark.parametrize("saved", [{}, {"hooks__resume": "no", "hooks__replay": "any"}])
+@pytest.mark.parametrize("persist", ["yes", "no"])
+def test_a_neighbor_that_stayed_up_causes_no_repeat(net, persist, saved):
+    net.start_seeds(1)
+    other, peer = keeper(net), start(net, store__persist=persist, **saved)
+    handle(net, other, "a", "b")
+    assert peer.ends() == 0
+    publisher(net, other)("missed")
+    expect_only(net, start(net, store__persist=persist, **saved), other, "missed")
+
+
 def test_a_single_machine_runs_only_the_unhandled_part_of_its_journal(net):
     net.start_seeds(1)
     hold = net.directory / "hold.b"
     hold.touch()
-    peer = start(net, resume="no")
+    peer = start(net)
     assert net.send([b"a", b"b", b"c"]).returncode == 0
     expect(net, "a b")
     peer.send_signal(signal.SIGTERM)
     assert peer.wait() == 0
     hold.unlink()
-    start(net, resume="no")
+    start(net)
     expect(net, "b c")
 
 
-def test_history_is_replayed_in_the_order_in_which_the_hook_got_it(net):
+def test_only_a_backlog_is_sorted_by_time(net):
     net.start_seeds(1)
-    keeper = net.peer(wait=True, settings=DIALED)
-    one, two = publisher(net, keeper), publisher(net, keeper)
+    other = net.peer(wait=True, settings=DIALED)
+    one, two = publisher(net, other), publisher(net, other)
     one("a", time=1001)
     one("c", time=1003)
     two("b", time=1002)
-    peer = start(net, resume="no")
+    peer = start(net)
     expect(net, "a b c")
     one("d", time=3000)
     expect(net, "a b c d")
     two("e", time=2000)  # its clock is behind
     expect(net, "a b c d e")
     assert peer.ends() == 0
+    one("g", time=3002)
     two("f", time=2001)
-    start(net, resume="no")
-    expect(net, "a b c d e f")
+    start(net)
+    expect(net, "f g")
 
 
 @pytest.mark.slow
 def test_a_backlog_larger_than_the_queue_runs_in_order_of_publication(net):
     net.start_seeds(1, gossip__max_data="1M")
-    keeper = net.peer(wait=True, settings=DIALED)
+    other = net.peer(wait=True, settings=DIALED)
     for first in 1, 0:
-        say = publisher(net, keeper)
+        say = publisher(net, other)
         for n in range(first, 24, 2):
             say(f"{n}\n" + "x" * 900000, time=1000 + n)
-    start(net, resume="no")
+    start(net)
     expect(net, " ".join(map(str, range(24))))
 
 

@@ -1,9 +1,9 @@
-"""[hooks] message_retry_for. tests/unit/engine/test_attempt.c has the lengths of the pauses."""
+"""Retries of the message hook. tests/unit/engine/test_attempt.c has the lengths of the pauses."""
 
 import signal
 
 import pytest
-from journal_host import single
+from journal_host import JournalHost, single
 from net import wait_until
 
 HOOKS = {
@@ -11,7 +11,6 @@ HOOKS = {
     "hooks__lost": "sh -c 'echo lost-$SEEDPEER_FIRST-$SEEDPEER_LAST >>ran; exit 1'",
     "hooks__value": "sh -c 'echo value >>ran'",
     "hooks__message_retry_for": "1h",
-    "hooks__resume": "yes",
 }
 
 
@@ -76,6 +75,40 @@ def test_a_hook_that_cannot_start_or_times_out_is_repeated(net, settings):
     expect(host, "bad next")
 
 
+@pytest.mark.parametrize("command", ["./missing", "sh -c 'exit 75'"])
+def test_by_default_a_hook_that_cannot_start_or_exits_with_75_is_repeated(net, command):
+    host = failing(net, hooks__message=command, hooks__message_retry_for="no")
+    wait_until(lambda: host.status()["hooks_failed"] > 1)
+    (host.directory / "up").touch()
+    host.reload(hooks__message=HOOKS["hooks__message"])
+    expect(host, "bad next")
+
+
+@pytest.mark.parametrize("failure, runs", [
+    ("exit 1", 1), ("exit 126", 1), ("exit 127", 1), ("kill -KILL $$", 1),
+    ("mkdir tried && exit 75; exit 1", 2)])
+def test_by_default_a_hook_that_may_have_acted_is_not_repeated(net, failure, runs):
+    host = start(net, hooks__message_retry_for="no", hooks__message=(
+        f"sh -c 'read -r word; echo $word >>ran; [ $word = bad ] || exit 0; {failure}'"))
+    host.send(["bad", "next"])
+    expect(host, "bad " * runs + "next")
+
+
+def test_a_hook_that_exits_with_75_at_its_timeout_is_not_repeated(net):
+    host = start(net, hooks__message_retry_for="no", hooks__timeout="500ms", hooks__message=(
+        """sh -c 'trap "exit 75" TERM; sleep 600 & wait'"""))
+    host.send(["slow"])
+    host.wait_status(hooks_failed=1)
+    host.reload(hooks__message=HOOKS["hooks__message"], hooks__timeout="1h")
+    host.send(["next"])
+    expect(host, "next")
+
+
+def test_message_retry_for_also_limits_a_hook_that_exits_with_75(net):
+    host = failing(net, hooks__message="sh -c 'exit 75'", hooks__message_retry_for="100ms")
+    expect(host, "lost-1-1 lost-2-2")
+
+
 def test_turning_retries_off_reports_the_waiting_message(net):
     host = failing(net)
     host.reload(hooks__message_retry_for="no")
@@ -113,8 +146,16 @@ def test_a_last_attempt_that_fails_during_the_stop_is_not_given_up(net):
     expect(host.up(), "bad next")
 
 
-def test_without_resume_a_stop_drops_the_message_and_nothing_overtakes_it(net):
-    host = failing(net, hooks__resume="no")
+def test_without_a_state_dir_a_stop_drops_the_message_and_nothing_overtakes_it(net):
+    net.start_seeds(1)
+    host = JournalHost(net, **HOOKS)
+    del host.settings["peer.state_dir"]
+    host.set()
+    (host.directory / "ran").touch()
+    other = net.peer(wait=True)
+    host.up().wait_status(neighbors=1)
+    host.send(["bad", "next"])
+    wait_until(lambda: host.status()["hooks_failed"] and other.status()["delivered"] == 2)
     host.down()
     assert host.process.log_has("2 events were dropped")
     expect(host, "")

@@ -226,11 +226,11 @@ def test_doctor_reports_a_failed_member_hook_until_its_file_is_removed(net, even
     host = single(net, hooks__resume="yes", **hooks)
     assert problems(host, "hook") == []
     other = machine(net, "web").up()
-    host.wait_status(hooks_run=1)
+    wait_until(lambda: host.status()["hooks_run"])
     other.down()
     host.wait_status(member_hook_failed=1)
     host.process.wait_log(f"hook {event} ended with status 1 .*, for {other.listen} web")
-    host.restart()
+    host.restart(hooks__member_join="", hooks__member_death="")
     assert event in problems(host, "hook")[0]
     path = host.directory / "state" / "hooks.failed"
     assert path.read_text() == f"{event} {other.listen} web\n"
@@ -247,12 +247,13 @@ def test_doctor_recovers_once_the_hook_has_succeeded_for_each_member(net, seed, 
         host.set()
     host.up()
     first, second = machine(net, "first").up(), machine(net, "second").up()
-    host.wait_status(hooks_failed=2, member_hook_failed=1)
-    (host.directory / "repaired").touch()
+    for other in first, second:
+        host.process.wait_log(f"hook member_join ended .* for {other.listen}")
     second.down()  # without a member_death, that resolves nothing
-    for runs in 3, 4:
-        first.restart()
-        host.wait_status(hooks_run=runs)
+    machine(net, "last").up()
+    host.process.wait_log("hook member_join ended .* last")
+    (host.directory / "repaired").touch()
+    wait_until(lambda: (s := host.status())["hooks_run"] - s["hooks_failed"] == 2)
     assert problems(host, "hook") != []
     second.up()
     host.wait_status(member_hook_failed=0)

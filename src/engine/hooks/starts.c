@@ -1,0 +1,105 @@
+#include "engine/hooks/starts.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define FILE_NAME "hooks.started"
+/* Holds four lines for each of 16 hooks. The line of an event that never comes
+ * again, such as an expired message, stays until newer ones need its room. */
+#define FILE_MAX 8192
+#define LINE_BYTES (sizeof(struct addr_text) + 48)
+
+/* Writes the event's line, and returns its length. */
+static size_t format_line(const struct sub_event *e, char line[LINE_BYTES])
+{
+	if (e->kind == SUB_MISSED)
+		return (size_t)snprintf(line, LINE_BYTES, "missed\n");
+	return (size_t)snprintf(line, LINE_BYTES, "%s %llu %llu\n",
+				addr_text(&e->range.run.addr).s,
+				(unsigned long long)e->range.run.incarnation,
+				(unsigned long long)e->range.first);
+}
+
+/* Returns the number of the event's lines. Unless `others` is NULL, it gets the
+ * other whole lines, apart from those that begin before the offset `from`. */
+static unsigned find_lines(const struct buf *lines, const struct sub_event *e,
+			   struct buf *others, size_t from)
+{
+	char line[LINE_BYTES];
+	size_t length = format_line(e, line);
+	unsigned count = 0;
+
+	for (size_t at = 0, n; at < lines->len; at += n) {
+		const char *start = lines->data + at;
+		const char *end = memchr(start, '\n', lines->len - at);
+
+		if (end == NULL)
+			break;
+		n = (size_t)(end - start) + 1;
+		if (n == length && memcmp(start, line, n) == 0)
+			count++;
+		else if (others != NULL && at >= from)
+			buf_add(others, start, n);
+	}
+	return count;
+}
+
+unsigned hook_starts_count(struct hook_starts *s, const struct sub_event *e)
+{
+	unsigned count;
+
+	mutex_lock(&s->mu);
+	count = find_lines(&s->lines, e, NULL, 0);
+	mutex_unlock(&s->mu);
+	return count;
+}
+
+bool hook_starts_select(struct hook_starts *s, const struct sub_event *e,
+			uint64_t at_once)
+{
+	bool early;
+
+	mutex_lock(&s->mu);
+	early = s->state != NULL && s->messages < at_once;
+	s->messages += e->batch != NULL;
+	mutex_unlock(&s->mu);
+	return early || hook_starts_count(s, e) > 0;
+}
+
+void hook_starts_set(struct hook_starts *s, const struct sub_event *e,
+		     unsigned count)
+{
+	struct buf lines = { 0 };
+	char line[LINE_BYTES];
+	size_t n = format_line(e, line), total;
+
+	mutex_lock(&s->mu);
+	total = s->lines.len + count * n;
+	(void)find_lines(&s->lines, e, &lines,
+			 total > FILE_MAX ? total - FILE_MAX : 0);
+	for (unsigned i = 0; i < count; i++)
+		buf_add(&lines, line, n);
+	if (lines.len == 0)
+		(void)unlink(state_path(s->state, FILE_NAME));
+	else
+		(void)!state_write(s->state, FILE_NAME, lines.data, lines.len);
+	buf_free(&s->lines);
+	s->lines = lines;
+	mutex_unlock(&s->mu);
+}
+
+void hook_starts_init(struct hook_starts *s, const struct state *state)
+{
+	*s = (struct hook_starts){ 0 };
+	mutex_init(&s->mu);
+	if (state != NULL && state_copy(&s->state, state) == ERR_OK)
+		(void)!state_read(s->state, FILE_NAME, FILE_MAX, &s->lines);
+}
+
+void hook_starts_free(struct hook_starts *s)
+{
+	state_close(s->state);
+	buf_free(&s->lines);
+	mutex_destroy(&s->mu);
+}
