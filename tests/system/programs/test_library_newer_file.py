@@ -19,7 +19,7 @@ def append(net, text):
 
 
 def test_the_sections_of_daemons_cause_warnings(net, seed):
-    lines = ["[hooks]\nnovelty = 1\n", "[hooks]\nreplay = novelty\n", "[queries]\na/b = true\n",
+    lines = ["[hooks]\nnovelty = 1\n", "[hooks]\nat_once = novelty\n", "[queries]\na/b = true\n",
              "[store]\nnovelty = 1\n", "[HTTP]\nnovelty = 1\n", "[seed]\nnovelty = 1\n",
              "[http]\ntls_listen = 127.0.0.1:1\n"]
     before = net.config.read_text()
