@@ -33,6 +33,12 @@ EXPECTED = {
     # It links today's static library with the flags of the release's seedpeer.pc.
     "test_installed_library.py::test_the_examples_work_after_make_install":
         "Install SQLite and zstd",
+    # The till still refuses the answer, but as "failed" instead of "truncated".
+    "test_shop_examples.py::test_a_truncated_answer_is_none":
+        "Write a query's long logs to stderr",
+    # It seeks today's descriptions of message_retry_for, value_retry and resume in the old page.
+    "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "Exit with 75 only for a retry",
 }
 
 
