@@ -176,6 +176,18 @@ def test_on_another_mount_the_old_content_is_hidden_at_its_top_and_survives_a_cr
     assert path.read_text() == "old" and not list(solo.root.rglob(".seedpeer-*"))
 
 
+def test_the_old_packages_of_an_upgrade_stay_where_an_older_agent_finds_them(solo):
+    """After a power cut in a downgrade, that agent must roll back."""
+    text = (Path(__file__).parents[3] / "packaging/deploy/upgrade.target").read_text()
+    path = Path(re.search("^path = (.*)", text, re.M)[1])
+    top = solo.net.directory  # the state folder must be on the path's mount
+    solo.restart_agent("--state", path.parent / solo.first.directory.relative_to(top) / "agent",
+                       prefix=with_mount(top, path.parent))
+    solo.applies(solo.target("upgrade", path=path), "old")
+    look = f"grep old {path.parent}/.seedpeer-upgrade/{path.name}"
+    solo.applies(solo.target("upgrade", path=path, reload=look, health=look), "new")
+
+
 def test_the_cleanup_deletes_nothing_below_a_mount_point(solo):
     data = folder(solo.work / "data", file="kept")
     solo.restart_agent(prefix=with_mount(data, data))
