@@ -587,6 +587,7 @@ FIXTURE_TEST(a_line_that_its_reader_leaves_behind_does_not_count)
 {
 	offer_jobs(f);
 	use_instead(f, open("/dev/null", O_RDONLY), dup(f->write_fd));
+	EVENTUALLY(atomic_load(&finished_with) == EXIT_DONE);
 	assert_int_equal(stop(f, SOON), 0);
 	assert_int_equal(atomic_load(&told), 0);
 }
