@@ -47,6 +47,19 @@ RAISING = {
             with alone("0.1s") as peer:
                 peer.send("alert")
         """,
+    # These would hang if close waited: a handler of SIGTERM may be the caller of sys.exit.
+    "exit with 0": """
+        with alone("1h") as peer:
+            peer.send("order")
+            sys.exit(0)
+        """,
+    "exit without a status in a task": """
+        async def main():
+            async with alone("1h", seedpeer.AsyncPeer) as peer:
+                await peer.send("order")
+                sys.exit()
+        asyncio.run(main())
+        """,
 }
 
 # Each would hang if close waited.
@@ -68,6 +81,17 @@ QUIET = {
         with alone("1h") as peer:
             peer.send("order")
             peer.stop()
+        """,
+    "an exit after a stop": """
+        with alone("1h") as peer:
+            peer.send("order")
+            peer.stop()
+            sys.exit()
+        """,
+    "an exit with a failure": """
+        with contextlib.suppress(SystemExit), alone("1h") as peer:
+            peer.send("order")
+            sys.exit(3)
         """,
     "a stop during the close": """
         with alone("1h") as peer:
