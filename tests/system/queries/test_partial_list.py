@@ -44,6 +44,14 @@ def test_members_prints_a_partial_list_and_fails_if_a_member_may_be_missing(doub
         assert status == 0 or DOUBT in command.err()
 
 
+def test_a_named_machine_that_a_partial_list_lacks_does_not_count_as_found(net, doubter):
+    b = ApiHost(net, name="b", peer__name="b").up()
+    doubter.wait_status(machines=2)
+    b.down()
+    wait_until(lambda: b"absent: b" in doubter.run("members").stderr)
+    assert doubter.run("members", "--machine=b").returncode == 69
+
+
 def test_http_and_the_console_fail_with_the_partial_list(doubter):
     status, answer = doubter.call("GET", "/v1/members")
     assert (status, answer["code"], answer["incomplete"]) == (503, "incomplete", True)
