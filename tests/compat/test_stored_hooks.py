@@ -1,5 +1,6 @@
 """What the hooks run after an upgrade from each of the modes of 0.16.0."""
 
+import errno
 import time
 
 import pytest
@@ -53,6 +54,21 @@ def test_what_catch_up_no_has_skipped_stays_skipped(net, releases, mode, persist
         peer = start(net, **settings)
         expect_only(net, peer, other, "missed")
         stop(peer)
+
+
+def test_an_upgrade_on_a_full_disk_keeps_the_position(net, releases):
+    net.start_seeds(1)
+    other, old = keeper(net), start_old(net, releases, gossip__catch_up="no")
+    expect_only(net, old, other)
+    stop(old)
+    (net.directory / "disk.errno").write_bytes(bytes(errno.ENOSPC))
+    full = start(net, gossip__catch_up="no",
+                 env={**preloaded("disk_shim", net.directory), "DISK_SHIM_FILE": "hooks.handled"})
+    full.wait_log("hooks.handled: No space")
+    full.kill()
+    assert not (net.directory / "state/hooks.resumed").exists()
+    publisher(net, other)("missed")
+    expect_only(net, start(net, gossip__catch_up="no"), other, "missed")
 
 
 @MODES
