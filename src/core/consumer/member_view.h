@@ -21,6 +21,9 @@ void member_view_free(struct member_view *v);
  * MEMBER_REPORTED it is unknown what the consumer was told, so the next join or
  * death is emitted either way. Returns false when out of memory. */
 bool member_view_restore(struct member_view *v, const struct member_record *m);
+/* Returns whether the view has this run of the member in this state. */
+bool member_view_has(const struct member_view *v,
+		     const struct member_record *m);
 /* Emits every entry as a record for member_view_restore. */
 void member_view_dump(const struct member_view *v);
 /* Emits the member's join or death, unless the consumer was already told. */

@@ -1,5 +1,5 @@
-/* Runs the hook once for a message or a loss, and decides whether to retry it
- * or to give it up. */
+/* Runs the hook once for an event, and decides whether to give the event up, or
+ * to retry it if it is a message. */
 #ifndef HOOKS_ATTEMPT_H
 #define HOOKS_ATTEMPT_H
 
@@ -17,5 +17,7 @@ int64_t attempt_pause_ms(int64_t spent_ms, int64_t limit_ms);
 /* Runs the hook, and blocks until it ends. If the message is then given up,
  * also runs the hook `lost`. */
 enum attempt_result attempt_run(struct call *n);
+/* Ends the event's attempts. If it is `handled`, its starts are forgotten. */
+void attempt_end(struct call *n, bool handled);
 
 #endif

@@ -1,5 +1,7 @@
 #include "engine/hooks/starts.h"
 
+#include "engine/hooks/hooks_impl.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,26 +10,27 @@
 /* Holds four lines for each of 16 hooks. The line of an event that never comes
  * again, such as an expired message, stays until newer ones need its room. */
 #define FILE_MAX 8192
-#define LINE_BYTES (sizeof(struct addr_text) + 48)
+#define LINE_BYTES (sizeof(struct addr_text) + 64)
 
 /* Writes the event's line, and returns its length. */
-static size_t format_line(const struct sub_event *e, char line[LINE_BYTES])
+static size_t format_line(const struct call *c, char line[LINE_BYTES])
 {
-	if (e->kind == SUB_MISSED)
+	if (c->event.kind == SUB_MISSED)
 		return (size_t)snprintf(line, LINE_BYTES, "missed\n");
-	return (size_t)snprintf(line, LINE_BYTES, "%s %llu %llu\n",
-				addr_text(&e->range.run.addr).s,
-				(unsigned long long)e->range.run.incarnation,
-				(unsigned long long)e->range.first);
+	return (size_t)snprintf(line, LINE_BYTES, "%s %s %llu %llu\n",
+				hook_names[c->news.what],
+				addr_text(&c->news.who.addr).s,
+				(unsigned long long)c->news.who.incarnation,
+				(unsigned long long)c->event.range.first);
 }
 
 /* Returns the number of the event's lines. Unless `others` is NULL, it gets the
  * other whole lines, apart from those that begin before the offset `from`. */
-static unsigned find_lines(const struct buf *lines, const struct sub_event *e,
+static unsigned find_lines(const struct buf *lines, const struct call *c,
 			   struct buf *others, size_t from)
 {
 	char line[LINE_BYTES];
-	size_t length = format_line(e, line);
+	size_t length = format_line(c, line);
 	unsigned count = 0;
 
 	for (size_t at = 0, n; at < lines->len; at += n) {
@@ -45,38 +48,39 @@ static unsigned find_lines(const struct buf *lines, const struct sub_event *e,
 	return count;
 }
 
-unsigned hook_starts_count(struct hook_starts *s, const struct sub_event *e)
+unsigned hook_starts_count(const struct call *c)
 {
+	struct hook_starts *s = &c->hooks->starts;
 	unsigned count;
 
 	mutex_lock(&s->mu);
-	count = find_lines(&s->lines, e, NULL, 0);
+	count = find_lines(&s->lines, c, NULL, 0);
 	mutex_unlock(&s->mu);
 	return count;
 }
 
-bool hook_starts_select(struct hook_starts *s, const struct sub_event *e,
-			uint64_t at_once)
+bool hook_starts_select(const struct call *c, uint64_t at_once)
 {
+	struct hook_starts *s = &c->hooks->starts;
 	bool early;
 
 	mutex_lock(&s->mu);
 	early = s->state != NULL && s->messages < at_once;
-	s->messages += e->batch != NULL;
+	s->messages += c->event.batch != NULL;
 	mutex_unlock(&s->mu);
-	return early || hook_starts_count(s, e) > 0;
+	return early || hook_starts_count(c) > 0;
 }
 
-void hook_starts_set(struct hook_starts *s, const struct sub_event *e,
-		     unsigned count)
+void hook_starts_set(const struct call *c, unsigned count)
 {
+	struct hook_starts *s = &c->hooks->starts;
 	struct buf lines = { 0 };
 	char line[LINE_BYTES];
-	size_t n = format_line(e, line), total;
+	size_t n = format_line(c, line), total;
 
 	mutex_lock(&s->mu);
 	total = s->lines.len + count * n;
-	(void)find_lines(&s->lines, e, &lines,
+	(void)find_lines(&s->lines, c, &lines,
 			 total > FILE_MAX ? total - FILE_MAX : 0);
 	for (unsigned i = 0; i < count; i++)
 		buf_add(&lines, line, n);

@@ -1,18 +1,19 @@
 /* Counts the starts of the daemon that an event's hook has not survived, so
  * that a hook which reboots its machine cannot do so for ever.
  *
- * A line "ADDRESS INCARNATION SEQ" is added to the file hooks.started before a
- * run, and removed if the daemon outlives the run. Interrupted hooks come first
- * after a start, so only the first messages are recorded, and later ones cost
- * no sync. A write error leaves the run uncounted.
+ * A line "EVENT ADDRESS INCARNATION SEQ" is added to the file hooks.started
+ * before a run, and removed if the daemon outlives the run. Interrupted hooks
+ * come first after a start, so only the first messages are recorded, and later
+ * ones cost no sync. A write error leaves the run uncounted.
  *
  * Any thread that holds no lock; calls may wait for the disk. */
 #ifndef HOOKS_STARTS_H
 #define HOOKS_STARTS_H
 
-#include "core/sub_event.h"
 #include "io/os/state.h"
 #include "io/os/thread.h"
+
+struct call;
 
 struct hook_starts {
 	struct mutex mu;     /* starts.mu; guards the fields below */
@@ -24,13 +25,11 @@ struct hook_starts {
 /* Reads the file, unless `state` is NULL. */
 void hook_starts_init(struct hook_starts *s, const struct state *state);
 void hook_starts_free(struct hook_starts *s);
-/* Returns whether the event's runs are to be recorded, given that `at_once`
- * hooks run together. Call it once for each event. */
-bool hook_starts_select(struct hook_starts *s, const struct sub_event *e,
-			uint64_t at_once);
-unsigned hook_starts_count(struct hook_starts *s, const struct sub_event *e);
+/* Returns whether the runs for a message or loss are to be recorded, given that
+ * `at_once` hooks run together. Call it once for each of them. */
+bool hook_starts_select(const struct call *c, uint64_t at_once);
+unsigned hook_starts_count(const struct call *c);
 /* Sets the event's count, and waits for the disk. */
-void hook_starts_set(struct hook_starts *s, const struct sub_event *e,
-		     unsigned count);
+void hook_starts_set(const struct call *c, unsigned count);
 
 #endif

@@ -4,9 +4,9 @@ import pytest
 from hook_helpers import keeper, publisher
 from net import wait_until
 
-# Logs the message. `reboot` kills the daemon, and `slow` lasts for as long as others may.
+# Logs the message or member. `reboot` kills the daemon, and `slow` lasts for as long as others may.
 HOOK = """read -r word
-word=${word:-lost-$SEEDPEER_FIRST}
+word=${word:-${SEEDPEER_MEMBER_NAME:-lost-$SEEDPEER_FIRST}}
 echo $word >>ran
 case $word in
 reboot) kill -KILL $PPID ;;
@@ -60,6 +60,25 @@ def test_only_the_first_message_of_a_start_is_recorded(net):
     machine.boot_until("reboot")
     assert not machine.record.exists()
     assert machine.boot_until("next") == ["first"] + ["reboot"] * 4 + ["lost-2", "next"]
+
+
+def test_a_member_is_given_up_after_four_starts_and_stays_so(net):
+    machine = RebootingMachine(net, **{"hooks.member_join": "sh hook"})
+    net.peer(wait=True, settings={"peer.name": "reboot"})
+    machine.boot_until("reboot")
+    net.peer(wait=True, settings={"peer.name": "next"})
+    machine.boot_until("next")
+    failed = net.directory / "state/hooks.failed"
+    while not failed.exists() and machine.ran().count("reboot") < 5:
+        wait_until(lambda: failed.exists() or machine.peer.popen.poll() is not None)
+        if not failed.exists():
+            machine.boot()
+    wait_until(lambda: failed.read_text().endswith(" reboot\n"))
+    assert machine.peer.ends() == 0
+    machine.boot()
+    net.peer(wait=True, settings={"peer.name": "last"})
+    assert machine.boot_until("last").count("reboot") == 4
+    assert not machine.record.exists()
 
 
 @pytest.mark.slow

@@ -1,10 +1,12 @@
 """Retries of the message hook. tests/unit/engine/test_attempt.c has the lengths of the pauses."""
 
 import signal
+import time
 
 import pytest
+from hook_helpers import keeper, publisher
 from journal_host import JournalHost, single
-from net import wait_until
+from net import PEER, wait_until
 
 HOOKS = {
     "hooks__message": "sh -c 'read -r word; [ $word != bad -o -e up ] && echo $word >>ran'",
@@ -159,3 +161,30 @@ def test_without_a_state_dir_a_stop_drops_the_message_and_nothing_overtakes_it(n
     host.down()
     assert host.process.log_has("2 events were dropped")
     expect(host, "")
+
+
+@pytest.mark.parametrize("kind", ["value", "member_join"])
+def test_retries_of_other_hooks_do_not_take_turns_with_waiting_messages(net, kind):
+    """Otherwise a hook that times out would let only one message pass for each timeout."""
+    (net.directory / "hook").write_text("""read -r word
+        case $SEEDPEER_EVENT in message) ;; *) word=failure ;; esac
+        echo $word >>ran
+        while [ -e hold.$word ]; do sleep 0.02; done
+        [ $word != failure ]""")
+    ran, hold = net.directory / "ran", net.directory / "hold.a"
+    ran.touch()
+    hold.touch()
+    net.start_seeds(1)
+    net.peer(wait=True, settings={
+        "peer.state_dir": "state", "hooks.message": "sh hook", f"hooks.{kind}": "sh hook",
+        "hooks.timeout": "1h"})
+    other = keeper(net)
+    if kind == "value":
+        assert net.run(PEER, "put", "price", "1").returncode == 0
+    wait_until(ran.read_text)
+    publisher(net, other)("a", "b", "c")
+    wait_until(lambda: "a" in ran.read_text().split())
+    time.sleep(1 + 2 ** ran.read_text().count("failure"))  # a retry is due
+    hold.unlink()
+    wait_until(lambda: ran.read_text().split()[-1] == "failure" and "c" in ran.read_text())
+    assert "a\nb\nc\n" in ran.read_text()
