@@ -12,8 +12,8 @@ enum attempt_result {
 };
 
 /* Returns the pause before the next run, spent_ms after the first failure, or 0
- * to give up. Pure. */
-int64_t attempt_pause_ms(int64_t spent_ms, int64_t limit_ms);
+ * to give up. limit_ms is [hooks] message_retry_for. Pure. */
+int64_t attempt_pause_ms(int64_t spent_ms, int64_t limit_ms, bool deferred);
 /* Runs the hook, and blocks until it ends. If the message is then given up,
  * also runs the hook `lost`. */
 enum attempt_result attempt_run(struct call *n);

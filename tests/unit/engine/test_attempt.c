@@ -8,7 +8,7 @@ TEST(pauses_double_up_to_30_s_and_end_at_the_limit)
 	int64_t spent_ms = 0;
 
 	EACH_ROW (i, seconds) {
-		assert_int_equal(attempt_pause_ms(spent_ms, 100000),
+		assert_int_equal(attempt_pause_ms(spent_ms, 100000, false),
 				 seconds[i] * 1000);
 		spent_ms += seconds[i] * 1000;
 	}
@@ -16,7 +16,14 @@ TEST(pauses_double_up_to_30_s_and_end_at_the_limit)
 
 TEST(a_short_limit_allows_one_retry_and_a_passed_one_none)
 {
-	assert_int_equal(attempt_pause_ms(0, 10), 10);
-	assert_int_equal(attempt_pause_ms(11, 10), 0);
-	assert_int_equal(attempt_pause_ms(5000, 0), 0);
+	assert_int_equal(attempt_pause_ms(0, 10, false), 10);
+	assert_int_equal(attempt_pause_ms(11, 10, false), 0);
+	assert_int_equal(attempt_pause_ms(5000, 0, false), 0);
+}
+
+TEST(a_deferred_run_is_repeated_for_ten_minutes_unless_a_limit_is_set)
+{
+	assert_int_equal(attempt_pause_ms(599000, 0, true), 1000);
+	assert_int_equal(attempt_pause_ms(600000, 0, true), 0);
+	assert_int_equal(attempt_pause_ms(11, 10, true), 0);
 }

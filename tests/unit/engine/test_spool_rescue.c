@@ -7,6 +7,7 @@
 #include "io/os/tree_entries.h"
 #include "test.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -20,6 +21,19 @@ int link(const char *from, const char *to)
 	if (links_left-- > 0)
 		return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
 	errno = ENOSPC;
+	return -1;
+}
+
+static bool listing_fails;
+
+/* Replaces the function of libc. */
+int scandir(const char *dir, struct dirent ***namelist,
+	    int (*selector)(const struct dirent *),
+	    int (*cmp)(const struct dirent **, const struct dirent **))
+{
+	if (!listing_fails)
+		return scandirat(AT_FDCWD, dir, namelist, selector, cmp);
+	errno = EMFILE;
 	return -1;
 }
 
@@ -53,10 +67,12 @@ static void damage_a_queue(void)
 
 TEST(a_repair_fails_until_each_file_is_rescued)
 {
-	for (int links = 0; links < 2; links++) {
+	for (int links = 0; links <= 2; links++) {
 		damage_a_queue();
 		links_left = links;
+		listing_fails = links == 2;
 		assert_false(spool_open(&queue));
+		listing_fails = false;
 		assert_false(exists(".damaged-1"));
 		assert_false(exists(".damaged-1.outbox"));
 		links_left = INT_MAX;

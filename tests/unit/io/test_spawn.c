@@ -124,7 +124,7 @@ TEST(a_reader_of_the_first_line_leaves_the_others_unread)
 		"dd bs=1M count=1 status=none | wc -c",
 	};
 	const size_t page = (size_t)getpagesize();
-	const size_t sizes[] = { 2, page, page + 1, page + 2, 16 * page - 13 };
+	const size_t sizes[] = { 2, page, page + 1, page + 2, 15 * page - 13, 16 * page - 13 };
 
 	EACH_ROW (i, readers)
 		EACH_ROW (k, sizes) {
