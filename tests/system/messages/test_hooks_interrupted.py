@@ -12,6 +12,7 @@ case $word in
 reboot) kill -KILL $PPID ;;
 later) mkdir tried-$PPID && exit 75; kill -KILL $PPID ;;
 lost-*) [ ! -e deadly ] || kill -KILL $PPID ;;
+failing) [ -e go ] ;;
 slow) while [ ! -e go ] && kill -0 $PPID; do sleep 0.02; done ;;
 esac
 """
@@ -60,6 +61,23 @@ def test_only_the_first_message_of_a_start_is_recorded(net):
     machine.boot_until("reboot")
     assert not machine.record.exists()
     assert machine.boot_until("next") == ["first"] + ["reboot"] * 4 + ["lost-2", "next"]
+
+
+@pytest.mark.parametrize("seconds", [0, pytest.param(31, marks=pytest.mark.slow)])
+def test_a_failed_member_hook_counts_until_it_succeeds_or_half_a_minute_passes(net, seconds):
+    """It may have asked for a restart before it failed."""
+    machine = RebootingMachine(net, **{"hooks.member_join": "sh hook"})
+    net.peer(wait=True, settings={"peer.name": "failing"})
+    machine.boot_until("failing")
+    for starts in 1, 2:
+        assert machine.peer.ends() == 0
+        runs = len(machine.ran())
+        machine.boot()
+        wait_until(lambda: len(machine.ran()) > runs + 1)
+        assert machine.record.read_text().count("member_join") == starts
+    if not seconds:
+        (net.directory / "go").touch()
+    wait_until(lambda: not machine.record.exists(), 2 * seconds + 30)
 
 
 def test_a_member_is_given_up_after_four_starts_and_stays_so(net):
