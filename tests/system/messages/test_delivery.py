@@ -1,5 +1,6 @@
 """What a reader is owed across restarts, evictions and stalls."""
 
+import select
 import signal
 import sys
 import time
@@ -11,7 +12,7 @@ import pytest
 from consumers import NO_CLIENTS, Consumer
 from fixtures import preloaded
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
-from net import BIN, PEER, SLOW, free_port, holds, ms, wait_until
+from net import BIN, PEER, SLOW, free_port, freeze, holds, ms, wait_until
 from procfs import descriptors
 from timers import become_history
 
@@ -330,7 +331,12 @@ def test_other_topics_leave_no_hole_in_order_or_checkpoint(net, order):
         for topic in "babba":  # --send would start a run of its own if the daemon answered late
             assert net.run(PEER, "--to", daemon.address, f"send -t {topic} data").returncode == 0
         reader = Consumer(net).stdout("--topic", "a", *order, *SINCE_LAST)
+        wait_until(lambda: reader.read() == 1)
+        wait_until(lambda: select.select([reader.fd], [], [], 0)[0])
+        # The stop then comes with the last line, before the skipped messages have their turn.
+        freeze(reader.process.pid)
         reader.wait(2)
-        assert reader.process.ends() == 0
+        reader.process.send_signal(signal.SIGTERM)
+        assert reader.process.ends(signal.SIGCONT) == 0
         reader.read()
         assert (seqs(reader.messages), reader.lost) == (wanted, [])
