@@ -28,6 +28,7 @@
 #   systems      this Debian and Debian testing: a package for each, a wrong one, a change of system
 #   images       an overlay in RAM and a read-only root: five boots, pushes, a new key
 #   libraries    one push upgrades all packages of the latest release, and back
+#   unattended   a push upgrades the latest release while its hooks, worker and handlers are busy
 #   upgrade_0_2  a manual setup of 0.2.0, rolling upgrades by way of 0.16.0, init and join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -60,6 +61,7 @@ umask 022
 . tests/soak/containers/restrictive.sh
 . tests/soak/containers/shops.sh
 . tests/soak/containers/systems.sh
+. tests/soak/containers/unattended.sh
 . tests/soak/containers/workers.sh
 
 # found WHAT: copies its input, and ends the script if that is empty. It sends a signal, because
@@ -846,7 +848,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|folders|restrictive|boards|systems|images|libraries|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
