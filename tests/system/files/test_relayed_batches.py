@@ -39,14 +39,15 @@ def test_a_machine_alone_in_its_lan_keeps_its_batches(net):
         for i in range(64):  # more than a batch holds at once
             (source / str(i)).write_bytes(os.urandom(PART_BYTES))
         assert server.run("upload", "--mirror", str(source), "m", "--confirm").returncode == 0
-        download, seen = shop.command("download", "m", "index"), set()
+        download, seen = shop.command("download", "--mirror", "m", str(copy)), set()
         wait_until(lambda: seen.update(batch_connections(shop)) or not download.running(),
                    30 * stretch(), "the download ends")
         assert download.wait() == 0
         return len(seen)
 
-    source = net.directory / "source"
+    source, copy = net.directory / "source", net.directory / "copy"
     source.mkdir()
+    copy.mkdir()
     with shops(net, 1, 1) as (_, (server, *others), (shop,)):
         for other in others:  # a second source would get its own batch
             other.down()
