@@ -36,7 +36,8 @@ enum err __wrap_round_run(const struct request *q,
 	else
 		INVARIANT(q->stamps.n == 0 || q->kind == REQUEST_APPLIED);
 	if (q->kind == REQUEST_POSTS)
-		INVARIANT(strcmp(q->name, CONFIG_QUERY_PING) == 0);
+		INVARIANT(q->name != NULL &&
+			  strcmp(q->name, CONFIG_QUERY_PING) == 0);
 	INVARIANT(q->result_table || !request_wants_receipts(q));
 	/* A round asks no member to keep a connection, because it closes all
 	 * that it opens. It gets at most one member list from its caller. */
