@@ -27,6 +27,7 @@ def doubter(net):
     net.seed(0)
     a = ApiHost(net, peer__name="a").up()
     wait_until(lambda: [member["name"] for member in a.ask("members")] == ["a"])
+    a.wait_status(machines=1)  # --all searches only if it knows a machine
     for number in 1, 2:
         net.seed(number, settings=a.key_file("other", OTHER_KEY), wait=False)
     wait_until(lambda: b"most seeds are unreachable" in a.run("members").stderr)
