@@ -241,6 +241,9 @@ def check_bad_road(net, figures, n, rate, seconds, spoil, least_ms=0, is_severe=
         dropped = town.dropped()
         town.heal()
         said = town.told_all(publishers, 120)
+        # A link may still be backing off, and a sender that stops unconfirmed exits with 1.
+        wait_until(lambda: not any(p.status()["unacknowledged"] for p in peers[:3]), 120,
+                   "every line is acknowledged")
         late = town.ears.latencies
         p50, p99 = percentile(late, 50), percentile(late, 99)
         figures(f"{how}: {said} messages of {n} peers, {len(late)} deliveries, 0 lost, "
