@@ -5,7 +5,7 @@
  * key, so it can be retried until the wait is over. With --confirm, the command
  * then waits until the collector has handled the posts. After a failure, the
  * posts of earlier calls stay queued, and the command prints their number.
- * poster.c makes the calls. With --file, post_source.c queues one file.
+ * engine/client/post_client.h makes the calls, also those of --file.
  *
  * Everything runs in the main thread, except that post_watch.c records the
  * arrival times of further input during a call. */
