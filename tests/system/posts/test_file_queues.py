@@ -210,3 +210,15 @@ def test_a_restored_sender_does_not_take_a_skipped_post_for_a_new_one(net):
     shop.wait_status(posts_waiting=2)
     office.up()
     assert post.wait(90) == 0 and office.arrived() == hashes({"a": b"data"})
+
+
+def test_a_line_for_a_restored_collector_brings_its_kept_files_back_too(net):
+    shop, office = shop_and_office(net)
+    office.reload(**{"queries__post/log": "tee -a readings"})
+    shop.post("a", b"data", *CONFIRM)
+    office.down()
+    for path in office.folder / "shop/a", *office.state.glob("collected.db*"):
+        path.unlink()
+    office.up()
+    assert shop.run("post", "log", "x", "--machine=office", *CONFIRM).returncode == 0
+    wait_until(lambda: office.arrived() == hashes({"a": b"data"}), 60)
