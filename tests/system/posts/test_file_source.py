@@ -122,6 +122,7 @@ def test_waiting_files_leave_a_fifth_of_the_disk_free(net):
     shop.post("fits", bytes(12 * MB))
     run_briefly(lambda *wait: shop.run(*shop.command("more", bytes(5 * MB)), *wait),
                 lambda done: done.returncode == 69 and b"room" in done.stderr)
+    assert "even the empty disk" in shop.post("never", bytes(17 * MB), "--wait=1h", status=69)
     assert shop.queues() == {"reports/": 1} and sum(shop.copies().values()) == 12 * MB
     office.up()
     shop.post("next", b"x", *CONFIRM)
