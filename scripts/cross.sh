@@ -18,7 +18,7 @@ script=$(readlink -f "${BASH_SOURCE[0]}")
 top=${script%/*/*}
 build=${BUILD:-build}
 declare -A TRIPLETS=([arm64]=aarch64-linux-gnu [armhf]=arm-linux-gnueabihf [i386]=i686-linux-gnu)
-LIBRARIES=(libc6-dev libatomic1 uthash-dev
+LIBRARIES=(libc6-dev libatomic1 libssl-dev uthash-dev
 	lib{cjson,inih,sodium,microhttpd,sqlite3,zstd,xxhash,edit,cmocka}-dev)
 
 say() { printf 'cross: %s\n' "$*" >&2; }

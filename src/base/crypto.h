@@ -94,6 +94,21 @@ bool MUST_CHECK aead_open(enum cipher cipher, const uint8_t key[KEY_BYTES],
 			  uint64_t counter, const void *ad, size_t ad_n,
 			  uint8_t *bytes, size_t n);
 
+/* One record for another implementation of AES-256-GCM, which works in place.
+ */
+struct aes_record {
+	bool seals;
+	const uint8_t *key, *nonce, *ad;
+	size_t ad_n;
+	uint8_t *bytes; /* n, and then the tag */
+	size_t n;
+};
+
+enum aes_result { AES_DECLINED, AES_DONE, AES_FAILED };
+
+/* Offers each AES record to `run` first. Call it before any thread exists. */
+void crypto_use_aes(enum aes_result (*run)(const struct aes_record *r));
+
 /* --- who somebody is (wire/proof) --------------------------------------- */
 
 #define SIGN_SECRET_BYTES 64

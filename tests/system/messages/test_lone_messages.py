@@ -1,6 +1,7 @@
 """Lone messages, which are sent before their commit and read by the thread that waits for them;
 and the shortcuts for a flood."""
 
+import ctypes.util
 import errno
 import re
 import select
@@ -8,6 +9,7 @@ import shutil
 import signal
 import statistics
 import time
+from pathlib import Path
 from subprocess import PIPE
 
 import client
@@ -351,13 +353,27 @@ def test_a_flood_is_logged_by_the_batch_after_10000_lines(net):
     assert sorted(lines + [seq for batch in batches for seq in batch]) == list(range(1, count + 1))
 
 
+def has_fast_aes():
+    flags = set(Path("/proc/cpuinfo").read_text().split())
+    return {"aes", "pclmulqdq", "avx"} <= flags and (
+        ctypes.util.find_library("crypto") == "libcrypto.so.3")
+
+
 @pytest.mark.sanitize
-def test_a_large_burst_crosses_an_encrypted_link_intact(net):
+@pytest.mark.root  # to see the maps of a daemon with a key
+def test_libcrypto_takes_over_during_a_large_burst(net):
+    def loaded():
+        return ["libcrypto" in Path(f"/proc/{machine.process.pid}/maps").read_text()
+                for machine in (host, other)]
     net.set_key(KEY)
     host, other, _ = pair(net)
     reader, lines = LoneReader(other), bulk(400)
     other.wait_clients(1)
-    host.send(lines)
+    host.send(lines[:20])
+    reader.wait_count(20)
+    assert loaded() == [False, False]
+    host.send(lines[20:])
     reader.wait_count(len(lines))
     intact = reader.texts() == lines  # a diff of 24 MB would take minutes
     assert intact
+    assert loaded() == [True, True] or not has_fast_aes()

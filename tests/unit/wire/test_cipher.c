@@ -1,6 +1,11 @@
+#include "io/transport/fast_aes.h"
 #include "wire/noise.h"
 
 #include "test.h"
+
+#include <dlfcn.h>
+
+#define RECORD_BYTES 16384
 
 static const uint8_t zeros[KEY_BYTES];
 
@@ -155,4 +160,44 @@ TEST(chacha_rekeys_with_the_highest_nonce)
 	assert_rekeys(CIPHER_CHACHA,
 		      "dedd4cf120c6ab94789b6852baf0cc0412270e059a51",
 		      "809175deedbae75cd5c8540b6609c6599c84235838bd");
+}
+
+static size_t by_libcrypto;
+
+static enum aes_result count(const struct aes_record *r)
+{
+	enum aes_result result = fast_aes_run(r);
+
+	by_libcrypto += result != AES_DECLINED;
+	return result;
+}
+
+TEST(libcrypto_takes_over_late_and_gives_the_same_bytes)
+{
+	static uint8_t ours[RECORD_BYTES + TAG_BYTES], theirs[sizeof ours];
+
+	need_aes();
+	if (dlopen("libcrypto.so.3", RTLD_NOW) == NULL)
+		skip();
+	crypto_use_aes(count);
+	for (size_t n = 0; n < FAST_AES_AFTER_BYTES; n += RECORD_BYTES)
+		aead_seal(CIPHER_AES, zeros, n, NULL, 0, ours, RECORD_BYTES);
+	assert_int_equal(by_libcrypto, 0);
+	for (size_t n = FAST_AES_MIN_BYTES; n <= RECORD_BYTES; n += 1021) {
+		memcpy(theirs, ours, sizeof ours);
+		crypto_use_aes(NULL);
+		aead_seal(CIPHER_AES, zeros, n, "head", 4, ours, n);
+		crypto_use_aes(count);
+		by_libcrypto = 0;
+		aead_seal(CIPHER_AES, zeros, n, "head", 4, theirs, n);
+		assert_memory_equal(theirs, ours, n + TAG_BYTES);
+		assert_true(aead_open(CIPHER_AES, zeros, n, "head", 4, ours,
+				      n + TAG_BYTES));
+		theirs[n % 7 * n / 6] ^= 1;
+		assert_false(aead_open(CIPHER_AES, zeros, n, "head", 4, theirs,
+				       n + TAG_BYTES));
+		assert_memory_equal(theirs, zeros, sizeof zeros);
+		assert_int_equal(by_libcrypto, 3);
+	}
+	crypto_use_aes(NULL);
 }
