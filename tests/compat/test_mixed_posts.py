@@ -87,6 +87,19 @@ def test_a_posted_file_arrives(net, released, old):
     assert (office.arrived(), office.losses()) == (hashes({"a": data}), [])
 
 
+def test_a_program_gets_confirmations_from_an_old_daemon(net, released, seedpeer, monkeypatch):
+    start_seeds(net)
+    shop, office = gather(net, ReportHost(net, "shop").install(released),
+                          ReportHost(net, "office", **{"queries__post/readings": "tee readings"}))
+    data = os.urandom(200_000)
+    monkeypatch.chdir(shop.directory)
+    (shop.directory / "a").write_bytes(data)
+    with seedpeer.Peer({"receive": False, "wait": 60}) as peer:
+        peer.post_file("reports", "a", machine="office", confirm=True)
+        peer.post("readings", "21.5", machine="office", confirm=True)
+    assert (office.arrived(), collected(office)) == (hashes({"a": data}), ["21.5"])
+
+
 def test_machines_with_reserved_names_prove_them_to_each_other(net, released):
     start_keyed_seed(net)
     shop, office = gather(net, machine(net, "shop"), new_office(net))

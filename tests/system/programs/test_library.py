@@ -18,6 +18,7 @@ VALUES = {f"seedpeer_{name}" for name in "begin_value delete follow get list put
 TTL = {f"seedpeer_{name}_ttl" for name in ("send", "sendv", "try_sendv")}
 FILES = {f"seedpeer_{name}" for name in ("put_fd", "get_fd", "fetch")}
 POSTS = {"seedpeer_post", "seedpeer_begin_post"}
+CONFIRMED = {f"seedpeer_{name}" for name in ("begin_confirm_post", "post_confirmed", "post_file")}
 CALLS = {f"seedpeer_{name}" for name in (
     "begin_confirm begin_confirm_value begin_publish begin_query begin_sender confirm "
     "confirm_value finish_publish finish_results finish_sender forget_sender last_number "
@@ -146,9 +147,10 @@ def test_only_the_public_functions_are_exported():
         f"{name}@@SEEDPEER_0.4" for name in VALUES | TTL} | {
         f"{name}@@SEEDPEER_0.9" for name in CALLS} | {
         f"{name}@@SEEDPEER_0.13" for name in POSTS} | {
+        f"{name}@@SEEDPEER_0.17" for name in CONFIRMED} | {
         f"{name}@@SEEDPEER_0.6" for name in FILES} | {"seedpeer_file_name@@SEEDPEER_0.7"}
     assert symbols("-g", BIN / "lib/libseedpeer.a") == {
-        *EXPORTED, *ADDED, *VALUES, *TTL, *FILES, *CALLS, *POSTS, "seedpeer_file_name"}
+        *EXPORTED, *ADDED, *VALUES, *TTL, *FILES, *CALLS, *POSTS, *CONFIRMED, "seedpeer_file_name"}
     needed = subprocess.check_output(["readelf", "-d", SHARED], text=True)
     assert not re.search("microhttpd|libedit", needed)
 

@@ -73,6 +73,13 @@ def test_the_asyncio_program(net):
     assert with_the_daemon(net, f"{sys.executable} main.py") == "1 of 1 member confirmed\nb'250'\n"
 
 
+def test_the_backup_program(net):
+    (net.directory / "main.py").write_text(block("python", "post_file").replace("office", "alpha"))
+    assert with_the_daemon(net, f"""echo sales >till-2027-01-04.db; mkdir in
+        echo "post/backups = folder:$PWD/in" >>config.ini; {BIN}/peer to reload >/dev/null
+        {sys.executable} main.py; cat in/alpha/*""") == "sales\n"
+
+
 def test_the_c_program(net):
     assert block("c") in SOURCE.read_text()
     net.run("cc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", SOURCE, "-o", "price",

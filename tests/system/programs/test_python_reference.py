@@ -1,4 +1,4 @@
-"""docs/library.md names every call and class of the Python module."""
+"""docs/library.md names every call and class of the Python module, and seedpeer(3) those of C."""
 
 import ast
 import re
@@ -15,6 +15,14 @@ def test_every_call_is_named():
              if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))}
     assert {name for name in calls
             if not name.startswith("_") and not re.search(rf"[`.]{name}\(", PAGE)} == set()
+
+
+def test_the_manual_page_declares_every_function_of_the_header():
+    header = (ROOT / "include" / "seedpeer.h").read_text(encoding="utf-8")
+    manual = (ROOT / "docs" / "man" / "seedpeer.3").read_text(encoding="utf-8")
+    synopsis = manual.partition(".Sh DESCRIPTION")[0]
+    assert set(re.findall(r"^\.F[no] (\w+)", synopsis, re.M)) == set(
+        re.findall(r"^\w[^(\n]*\b(seedpeer_\w+)\(", header, re.M))
 
 
 def test_events_are_shown_with_their_fields():
