@@ -53,6 +53,13 @@ RAISING = {
             peer.send("order")
             sys.exit(0)
         """,
+    "a subclass of SystemExit": """
+        class Done(SystemExit):
+            pass
+        with alone("1h") as peer:
+            peer.send("order")
+            raise Done(0)
+        """,
     "exit without a status in a task": """
         async def main():
             async with alone("1h", seedpeer.AsyncPeer) as peer:
