@@ -149,7 +149,7 @@ static int new_step(seedpeer *p, const char *name, const char *machine,
 	(void)snprintf(s->machine, sizeof s->machine, "%s", machine);
 	s->wait_ms = wait_ms;
 	if (path != NULL)
-		memcpy(s->path, path, n);
+		memcpy(s->path, path, n + 1);
 	return 0;
 }
 
@@ -225,8 +225,9 @@ static int confirm_queued(struct watcher *w, const char *queued, int timeout_ms)
 	int rc = begin_confirmation(w->peer, queued, timeout_ms, w->total, &s,
 				    &task);
 
-	return rc < 0 ? rc
-		      : watch_step(w, SEEDPEER_TRANSFERRING, s, task, NULL);
+	if (rc < 0 || s == NULL)
+		return rc;
+	return watch_step(w, SEEDPEER_TRANSFERRING, s, task, NULL);
 }
 
 int seedpeer_begin_confirm_post(seedpeer *p, const char *queued, int timeout_ms,
