@@ -8,6 +8,7 @@ import struct
 import client
 
 OLDEST, MAY_WAIT, LOST = 1, 2, 4
+PIECE = 61440
 
 
 def post_id(run, seq):
@@ -30,11 +31,19 @@ def piece(run, post, data, offset=0, name="reports", **how):
     return b"\2" + batch(run, 0, post, name=name, **how)[1:] + struct.pack(">Q", offset) + data
 
 
-def offer(host, data):
+def large_pieces(run, content, after=0, **how):
+    """The batches of format 3 for one large post."""
+    label = struct.pack(">I", len(content)) + hashlib.blake2b(content, digest_size=16).digest()
+    head = b"\3" + batch(run, after, label, **how)[1:]
+    return [head + struct.pack(">Q", at) + content[at:at + PIECE]
+            for at in range(0, len(content), PIECE)]
+
+
+def offer(host, data, **more):
     """Sends a batch, and returns the connection for answer()."""
     conn = client.Conn(host.listen, timeout=60)
     conn.send_bytes(
-        client.frame({"type": "Liveliness", "nonce": 1, "queries": True, "posts": True}))
+        client.frame({"type": "Liveliness", "nonce": 1, "queries": True, "posts": True, **more}))
     conn.recv()
     conn.send_bytes(client.frame(data))
     return conn
@@ -55,6 +64,16 @@ def answer(conn):
 
 def deliver(host, *what, **how):
     return answer(offer(host, batch(*what, **how)))
+
+
+def stream(host, batches):
+    """Sends the batches on one connection, and returns it for the answer to the last."""
+    conn = offer(host, batches[0], keeps=True)
+    for data in batches[1:]:
+        while (got := conn.recv_bytes()[2]).startswith(b"{"):
+            assert client.decode(got)["type"] == "Ping", got
+        conn.send_bytes(client.frame(data))
+    return conn
 
 
 def wake_waiting_batches(host):
