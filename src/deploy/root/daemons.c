@@ -11,13 +11,15 @@
 #define RESTART_MS 120000
 
 /* Restarts the systemd units PREFIXseed@* or PREFIXpeer@*, where this program
- * is named PREFIXdeploy. */
+ * is named PREFIXdeploy. They must not pull in the unit of `deploy refresh`:
+ * the other seeds may not have the new key yet, and would make it fail. */
 static void restart_services(const char *kind)
 {
 	const char *program = program_invocation_short_name;
 	const char *stem_end = strstr(program, "deploy");
 	char units[NAME_MAX + 32], output[ERROR_MAX];
-	char *argv[] = { "systemctl", "try-restart", units, NULL };
+	char *argv[] = { "systemctl", "try-restart",
+			 "--job-mode=ignore-requirements", units, NULL };
 
 	FORMAT(units, "%.*s%s@*.service",
 	       stem_end != NULL ? (int)(stem_end - program) : 0, program, kind);

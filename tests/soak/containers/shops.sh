@@ -143,11 +143,13 @@ excludes() {
 }
 
 # exclude_twice: gamma is first, so that its seed and its daemon keep the key that shop18 has.
-# On alpha, the agent's restart of the daemons also starts seedpeer-refresh.
+# seedpeer-refresh is inactive until the first boot with an agent. If the agent's restart of
+# alpha's daemons started it, it would fail whenever the other seeds still have the old key.
 exclude_twice() {
 	on alpha 'systemctl stop seedpeer-refresh'
 	excludes gamma "$(remote 'Signing on a laptop' keys | sed s/shop17/gamma/)" beta
-	on alpha 'systemctl is-active seedpeer-refresh'
+	on alpha 'journalctl -u seedpeer-deploy | grep "restarting seedpeer-seed"
+		systemctl show -P ActiveState seedpeer-refresh | grep -x inactive'
 	on shop19 'journalctl -u seedpeer-deploy | grep "restarting seedpeer-peer"'
 	excludes shop17 "$(remote 'A lost machine' keys)"
 }
