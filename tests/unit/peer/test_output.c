@@ -559,6 +559,22 @@ FIXTURE_TEST(a_stop_takes_an_untouched_line_back)
 	assert_int_equal(atomic_load(&told), 1);
 }
 
+/* The end is decided while the line is unread, so the output thread never
+ * reaches the event behind it. */
+FIXTURE_TEST(a_stop_records_the_skipped_messages_behind_the_last_line)
+{
+	f->checkpoint = true;
+	start(f, 1 << 20, 0, false);
+	print(f, 2, "job");
+	put(f, (struct sub_event){ .kind = SUB_SKIPPED,
+				   .range = { f->run, 3, 5 } });
+	EVENTUALLY(unread(f) > 0);
+	f->peer.status = EXIT_DONE;
+	assert_string_equal(gulp(f), "job\n");
+	stop(f, SOON);
+	assert_int_equal(atomic_load(&told), 1 + 3);
+}
+
 FIXTURE_TEST(a_stop_leaves_a_begun_line_whole_and_does_not_count_it)
 {
 	char first;
