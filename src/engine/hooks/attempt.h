@@ -14,6 +14,11 @@ enum attempt_result {
 /* Returns the pause before the next run, spent_ms after the first failure, or 0
  * to give up. limit_ms is [hooks] message_retry_for. Pure. */
 int64_t attempt_pause_ms(int64_t spent_ms, int64_t limit_ms, bool deferred);
+/* Returns whether the due retry of a value or member hook is to let other hooks
+ * run first. If it took turns with them, a hook that times out would delay each
+ * message by its timeout. *turn_ms, which starts as 0, keeps the time at which
+ * the retry runs even though others wait. Pure. */
+bool attempt_gives_way(int64_t *turn_ms, bool others_wait, int64_t now_ms);
 /* Runs the hook, and blocks until it ends. If the message is then given up,
  * also runs the hook `lost`. */
 enum attempt_result attempt_run(struct call *n);

@@ -188,3 +188,25 @@ def test_retries_of_other_hooks_do_not_take_turns_with_waiting_messages(net, kin
     hold.unlink()
     wait_until(lambda: ran.read_text().split()[-1] == "failure" and "c" in ran.read_text())
     assert "a\nb\nc\n" in ran.read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["value", "member_join"])
+def test_messages_that_never_end_do_not_starve_the_retries_of_other_hooks(net, kind):
+    (net.directory / "hook").write_text("""case $SEEDPEER_EVENT in
+        message) echo message >>ran; sleep 0.5 ;;
+        *) echo failure >>ran; exit 1 ;;
+        esac""")
+    ran = net.directory / "ran"
+    ran.touch()
+    net.start_seeds(1)
+    net.peer(wait=True, settings={
+        "peer.state_dir": "state", "hooks.message": "sh hook", f"hooks.{kind}": "sh hook"})
+    other = keeper(net)
+    if kind == "value":
+        assert net.run(PEER, "put", "price", "1").returncode == 0
+    wait_until(ran.read_text)
+    publisher(net, other)(*map(str, range(400)))
+    wait_until(lambda: ran.read_text().count("message") >= 10, 60)
+    before = len(ran.read_text())
+    wait_until(lambda: "failure\nmessage" in ran.read_text()[before:], 90)
