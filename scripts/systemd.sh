@@ -279,6 +279,8 @@ serve_metrics() {
 		[ "$name" != seedpeer_store_window_seconds ] || continue
 		# Only a failing queue has this series.
 		[ "$name" != seedpeer_post_queue_trouble ] || continue
+		# Only a collector that has stored a post has this one.
+		[ "$name" != seedpeer_post_arrival_age_seconds ] || continue
 		eventually on alpha "$(metric "${name}[ {]")"
 	done
 	on alpha "$(documented monitoring 'See the network' 1)
