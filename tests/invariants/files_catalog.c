@@ -30,6 +30,8 @@ static void check_flags(const struct content *c, const struct blob *b)
 	INVARIANT(b->download != NULL || b->jobs <= 1);
 	INVARIANT(b->drop_serial != UINT64_MAX || b->holds > 0);
 	INVARIANT(b->part_keys <= b->keys);
+	INVARIANT(b->uploads <= b->holds);
+	INVARIANT(b != c->verified_part || b->jobs > 0);
 	INVARIANT(b->stored_ms == 0 || b->pinned);
 	INVARIANT(b->favored_ms <= c->favored_ms);
 	INVARIANT(b->keys > 0 || b->drop_serial != 0 || b->given_up);
