@@ -12,10 +12,12 @@ from machine_helpers import as_input, gather, machine
 from net import PEER, wait_until
 from post_batches import collected
 from relayed import start_seeds
-from releases import peer_of
+from releases import only, peer_of
 from reserved import line_of, new_office, post, reserve, start_keyed_seed
 
 FAILS_ONCE = "echo >>calls; [ $(wc -l <calls) != 7 ] && cat >>readings"
+HANDLER = {"queries__post/readings": "tee -a readings"}
+WITH_LARGE = ["a", "x" * 100_000, "b"]
 
 
 @pytest.mark.parametrize("older", ["shop", "office"])
@@ -98,6 +100,59 @@ def test_a_program_gets_confirmations_from_an_old_daemon(net, released, seedpeer
         peer.post_file("reports", "a", machine="office", confirm=True)
         peer.post("readings", "21.5", machine="office", confirm=True)
     assert (office.arrived(), collected(office)) == (hashes({"a": data}), ["21.5"])
+
+
+@only("0.16.0")
+def test_a_large_post_waits_for_the_upgrade_of_its_collector(net, released):
+    start_seeds(net)
+    shop, office = gather(net, machine(net, "shop"),
+                          machine(net, "office", **HANDLER).install(released))
+    assert shop.run("post", "readings", "--machine=office", *WITH_LARGE).returncode == 0
+    wait_until(lambda: shop.ask("to", "posts")[0]["trouble"] ==
+               "its release is too old to collect a post over 32 KiB", 60)
+    assert collected(office) == ["a"]
+    office.install().restart()
+    assert shop.run("post", "readings", "--machine=office", *CONFIRM, input=b"").returncode == 0
+    assert collected(office) == WITH_LARGE
+
+
+@only("0.16.0")
+@pytest.mark.parametrize("size", [40_000, 7 << 20, 17 << 20], ids=["post", "call", "gap"])
+def test_a_long_line_waits_for_the_upgrade_of_its_daemon(net, released, size):
+    start_seeds(net)
+    shop, office = gather(net, machine(net, "shop").install(released),
+                          machine(net, "office", **HANDLER))
+    line, fits = "x" * size, size <= 16 << 20
+    pipe = shop.install().pipeline("post", "readings", "--machine=office", expect=int(not fits))
+    done = shop.run("post", "readings", "--machine=office", "--wait=1", input=as_input([line]))
+    assert done.returncode == 69 and b"daemon is older" in done.stderr
+    pipe.say(f"{line}\n")
+    shop.restart()
+    pipe.say("next\n")
+    pipe.popen.stdin.close()
+    assert pipe.wait(60) == int(not fits)
+    assert shop.run("post", "readings", "--machine=office", *CONFIRM, input=b"").returncode == 0
+    assert collected(office) == [line] * fits + ["next"]
+
+
+@only("0.16.0")
+@pytest.mark.parametrize("damaged", [False, True])
+def test_a_rolled_back_sender_takes_no_label_or_part_for_a_post(net, released, damaged):
+    start_seeds(net)
+    shop, office = gather(net, machine(net, "shop"), machine(net, "office", **HANDLER))
+    office.down()
+    assert shop.run("post", "readings", "--machine=office", *WITH_LARGE).returncode == 0
+    shop.down()
+    office.up()
+    if damaged:
+        with shop.journal.with_name("posts,readings,office,queue.db").open("r+b") as file:
+            file.write(b"no database")
+    shop.install(released).up()
+    if not damaged:
+        wait_until(lambda: "newer release" in shop.ask("to", "posts")[0]["trouble"])
+        shop.install().restart()
+    assert shop.run("post", "readings", "--machine=office", *CONFIRM, input=b"").returncode == 0
+    assert collected(office) == (["a", "b"] if damaged else WITH_LARGE)
 
 
 def test_machines_with_reserved_names_prove_them_to_each_other(net, released):

@@ -1,6 +1,7 @@
 /* The decisions about posted files: which piece is sent next, how long the
  * sender pauses before it starts a file again, how much of a disk files may
- * take, and what a queue keeps of confirmed files. No I/O. */
+ * take, and what a queue keeps of confirmed files. A large post travels
+ * like a file. No I/O. */
 #ifndef CORE_POST_TRANSFER_H
 #define CORE_POST_TRANSFER_H
 

@@ -5,6 +5,7 @@
 #include "engine/client/file_client.h"
 #include "io/admin/control.h"
 #include "io/os/clock.h"
+#include "io/os/exits.h"
 #include "wire/answer.h"
 
 #include <errno.h>
@@ -77,6 +78,20 @@ static bool is_daemon_too_old(struct post_client *c, int status)
 		strstr(answer, RPC_POST_USAGE) == answer);
 }
 
+/* Returns whether the answer to a call with `bytes` of posts comes from a
+ * daemon that lacks large posts. Such a daemon refuses the size of the post or
+ * of the call, and the parameter `gap`. No caller exceeds the limits of this
+ * release.
+ */
+static bool lacks_large_posts(struct post_client *c, size_t bytes, int status)
+{
+	if (c->gap > 0)
+		return status == RPC_INVALID &&
+		       strstr(buf_said(&c->answer), RPC_POST_USAGE) != NULL;
+	return status == RPC_TOO_LARGE ||
+	       (bytes > RPC_POST_BYTES_MAX && status == EXIT_USAGE);
+}
+
 static int call_daemon_once(struct post_client *c, const char *request,
 			    int wait_ms)
 {
@@ -92,13 +107,8 @@ static int call_daemon_once(struct post_client *c, const char *request,
 		return status;
 	e = control_call_until(c->socket, request, (int64_t)wait_ms + LATE_MS,
 			       c->cancel, &status, &c->answer);
-	if (e == ERR_OK && is_daemon_too_old(c, status))
-		return post_client_fail(c, RPC_UNSUPPORTED, DAEMON_TOO_OLD);
-	/* Any other status below RPC_INVALID means a lack of memory. */
 	if (e == ERR_OK)
-		return status != RPC_OK && status < RPC_INVALID
-			       ? RPC_UNCONFIRMED
-			       : status;
+		return status;
 	free(c->socket);
 	c->socket = NULL;
 	return post_client_fail(
@@ -115,18 +125,28 @@ static int attempt_call(struct post_client *c, enum rpc_verb verb,
 
 	if (c->pipe != NULL)
 		wait_ms = MIN(wait_ms, c->pipe->call_ms);
+	wait_ms += (int)(data.n / CONTROL_BYTES_PER_MS);
 	buf_fmt(&request, CONTROL_RELAY RPC_PREFIX "%s\n%" PRId64 "\n",
 		rpc_verb_name(verb), clock_ms() + wait_ms);
 	payload64_add(&request, data.at, data.n);
 	buf_fmt(&request, "\nname=%s%s\nmachine=%s\n%s", c->name,
 		c->has_files ? "/" : "", c->machine, parameters);
+	if (c->gap > 0)
+		buf_fmt(&request, "\ngap=%" PRIu64, c->gap);
 	if (sends_times(c) && data.n > 0) {
 		buf_str(&request, "\ntimes=");
 		c->pipe->write_times(c->ctx, &request);
 	}
 	status = call_daemon_once(c, buf_text(&request), wait_ms);
 	buf_free(&request);
-	return status;
+	/* The upgrade of a package restarts its daemon, so a poster waits. */
+	if (verb == RPC_POST && lacks_large_posts(c, data.n, status))
+		return post_client_fail(c, RPC_UNAVAILABLE, DAEMON_TOO_OLD);
+	if (is_daemon_too_old(c, status))
+		return post_client_fail(c, RPC_UNSUPPORTED, DAEMON_TOO_OLD);
+	/* Any other status below RPC_INVALID means a lack of memory. */
+	return status != RPC_OK && status < RPC_INVALID ? RPC_UNCONFIRMED
+							: status;
 }
 
 static bool is_cancelled(const struct post_client *c)

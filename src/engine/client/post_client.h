@@ -45,6 +45,9 @@ struct post_client {
 	void (*progress)(void *ctx, int stage, uint64_t done);
 	const struct post_pipe *pipe; /* or NULL */
 	void *ctx;
+	/* Unless 0, the next call reports that a piped line of this size was
+	 * skipped. That call has no data. */
+	uint64_t gap;
 	/* The allocated path of the daemon's control socket. If it is NULL, the
 	 * next call looks for a daemon. */
 	char *socket;

@@ -52,7 +52,7 @@ class PostingShop(ApiHost):
                   base64.b64encode(data).decode(), "name=log", "machine=office",
                   *(f"{name}={value}" for name, value in parameters.items())]
         with connect(self.socket.with_name(f"peer-{self.port}.sock")) as sock:
-            sock.sendall(json.dumps({"command": "\n".join(fields)}).encode() + b"\n")
+            sock.sendall(b'{"command":%s}\n' % json.dumps("\n".join(fields)).encode())
             lines = b"".join(iter(lambda: sock.recv(1 << 16), b"")).splitlines()
         return json.loads(lines[0])["status"] or json.loads(lines[2])
 

@@ -200,12 +200,14 @@ class Posts(Work):
         name, collector = chance.choice(list(self.targets))
         kinds = ["good"] * 5 + ["bad"] * (name == "orders")
         fillers = chance.choices(kinds, k=chance.choice([1, 1, 5]))
+        if chance.random() < 0.1:
+            fillers[0] = large_filler(chance)
         return self.post(machine, name, collector, fillers,
                          chance.choice(["command", "command", "confirm", "http"]))
 
     def act_everywhere(self, chance):
-        return [self.post(machine, name, collector, ["good"] + ["bad"] * (name == "orders"),
-                          "confirm")
+        return [self.post(machine, name, collector,
+                          ["good", large_filler(chance, 20_000), *["bad"] * (name == "orders")], "confirm")
                 for machine in self.fleet.machines for name, collector in self.targets]
 
     def post_backlog(self, machine, chance):
@@ -230,8 +232,8 @@ class Posts(Work):
                     dict.fromkeys(texts[:int(part[1])], dataclasses.replace(call, status=0)))
         if way == "confirm" and call.status == 0 and name == "orders":
             stored = {post["data"] for post in self.collected(collector, "seen/orders")}
-            self.untrue += [f"order {text} was confirmed before it was stored" for text in texts
-                            if not is_bad(text) and text not in stored]
+            self.untrue += [f"order {number_of(text)} was confirmed before it was stored"
+                            for text in texts if not is_bad(text) and text not in stored]
         return self.record(call, f"{len(texts)} {name} for {collector} from "
                                  f"{texts[0].split()[0]} on, by {way}")
 
@@ -295,6 +297,11 @@ class Posts(Work):
             may_be_lost = is_erased and sender.lacked_room and number_of(text) < max([0, *gaps])
             if is_kept and text not in first and not may_be_lost:
                 yield f"post {number_of(text)} is missing"
+
+
+def large_filler(chance, most=100_000):
+    """Makes a post that travels in pieces. It has up to twice `most` bytes."""
+    return chance.randbytes(chance.randint(17_000, most)).hex()
 
 
 def is_bad(text):

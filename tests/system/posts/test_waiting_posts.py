@@ -69,7 +69,7 @@ def test_show_prints_what_the_handler_gets_later_and_no_control_character(net):
     assert line["data"] == "waits" and "after_gap" not in line
 
 
-def test_show_prints_100_of_the_largest_posts(net):
+def test_show_prints_100_posts_of_32_kib(net):
     host, = gather(net, office(net))
     post(host, input=(b"\xff" * 32768 + b"\n") * 101)
     assert show(host).splitlines(keepends=True) == drain(host)[:100]

@@ -1,0 +1,74 @@
+"""Posts over 32 KiB on their sender: how they enter a queue, and what they take of it."""
+
+import base64
+import json
+import os
+
+import pytest
+from bulks import LINES, MIB, PLAIN
+from net import wait_until
+from posting_shop import SMALL, WAIT, PostingShop
+
+
+def text_of(size):
+    return os.urandom(size // 2).hex()
+
+
+@pytest.mark.sanitize
+def test_each_way_queues_large_posts_in_order_across_a_kill(net):
+    shop, large = PostingShop(net), [text_of(size) for size in (32770, 100_000, 300_000, MIB)]
+    shop.queue([], "a", large[0], *WAIT)
+    assert shop.call("POST", PLAIN, large[1].encode())[0] == 200
+    assert shop.call("POST", LINES, f"b\n{large[2]}\nc".encode())[0] == 200
+    shop.queue(["d", large[3], "e"])
+    posts = ["a", *large[:2], "b", large[2], "c", "d", large[3], "e"]
+    shop.process.kill()
+    assert [post["data"] for post in shop.up().ask("to", "posts", "show", "log", "office")] == posts
+    assert shop.open_office().arrived() == posts
+
+
+def test_a_piped_line_beyond_the_limit_leaves_a_gap_and_a_note(net):
+    shop, too_long = PostingShop(net), "x" * (16 * MIB + 1)
+    said = shop.queue(["a", too_long, "b", "c", too_long + "x"], status=1)
+    assert "line 2: a post has at most 16 MiB" in said and "line 5" in said
+    assert [finding["finding"] for finding in shop.diagnosis("posts")
+            if f"log: refused a body of {16 * MIB + 2} bytes" in finding["text"]] == ["note"]
+    shop.process.kill()
+    shop.up().queue(["d", "e"])
+    assert shop.open_office().arrived() == ["a", "!b", "c", "!d", "e"]
+
+
+@pytest.mark.slow
+def test_the_largest_line_fills_a_small_queue_and_ends_its_listing(net):
+    shop, largest = PostingShop(net), "x" * (16 * MIB)
+    shop.queue([largest, "next"])
+    shown, = shop.ask("to", "posts", "show", "log", "office")
+    assert (len(shown["data"]), set(shown["data"])) == (16 * MIB, {"x"})
+    shop.restart(**SMALL)
+    shop.wait_cause("full")
+
+
+def test_a_repeated_call_needs_no_room_on_the_disk(net):
+    shop, data = PostingShop(net), os.urandom(2 * MIB)
+    shop.down()
+    shop.up_on_tmpfs(10)
+    assert shop.local_call("post", data, key="k")["seq"] == 1
+    assert shop.local_call("post", data, key="k")["seq"] == 1
+    assert shop.local_call("post", data, key="other") == 107
+
+
+def test_a_tight_disk_gets_the_room_of_a_handled_post_back(net):
+    shop, data = PostingShop(net).open_office(), os.urandom(3 * MIB)
+    shop.down()
+    disk = shop.up_on_tmpfs(16)
+
+    def free_bytes():
+        return os.statvfs(disk).f_bavail * os.statvfs(disk).f_frsize
+
+    assert shop.call("POST", PLAIN, data)[0] == 200
+    shop.queue([], "--confirm", *WAIT)
+    (disk / "filler").write_bytes(bytes(free_bytes() - 3 * MIB // 2))
+    shop.queue(["next"], "--confirm", *WAIT)
+    wait_until(lambda: free_bytes() > 4 * MIB, 60)
+    first = (shop.office.directory / "log").read_text().splitlines()[0]
+    assert base64.b64decode(json.loads(first)["data"]) == data
