@@ -3,19 +3,20 @@
 # router. Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016 # the containers' shells expand them
 
-# The containers have no route to a mirror, so their base gets the servers.
-install_database_base() {
-	local base=$WORK/base-databases
-	local packages=postgresql,mosquitto,mosquitto-clients,victoria-metrics
-	if [ ! -x "$base/usr/bin/victoria-metrics" ]; then
+# extend_base DIRECTORY PACKAGE...: the containers have no route to a mirror, so a copy of their
+# base gets the packages.
+extend_base() {
+	local base=$WORK/$1
+	if [ "$(cat "$base/packages" 2>/dev/null)" != "${*:2}" ]; then
 		rm -rf "$base"
 		cp -a "$WORK/base" "$base"
 		cp -rL --parents /etc/resolv.conf /etc/apt/sources.list* "$base"
 		unshare -pf --mount-proc="/proc" --root="$base" env LC_ALL=C DEBIAN_FRONTEND=noninteractive \
-			sh -ec "apt-get -qq update; apt-get -qq install --no-install-recommends ${packages//,/ }" >"$base.log"
+			sh -ec "apt-get -qq update; apt-get -qq install --no-install-recommends ${*:2}" >"$base.log"
 		rm -f "$base"/etc/apt/sources.list.d/*
+		echo "${*:2}" >"$base/packages"
 	fi
-	configure_other_base base-databases
+	configure_other_base "$1"
 }
 
 # selects QUERY RESULT
@@ -108,7 +109,7 @@ follow_journal() {
 databases() {
 	# shellcheck disable=SC2034 # create reads it
 	local -A BASES=([alpha]=base-databases)
-	install_database_base
+	extend_base base-databases postgresql mosquitto mosquitto-clients victoria-metrics
 	set_up_a_shop
 	name_the_collector
 	follow_readings

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Follows docs/posts.md. The server alpha is the collector, shop17 is behind a router, and
-# ann is in the group seedpeer on both. Sourced by scripts/systemd.sh.
-# shellcheck disable=SC2016 # the containers' shells expand them
+# ann is in the group seedpeer on both. shop18 joins for the backups. Sourced by scripts/systemd.sh.
+# shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
 SPOOL=/var/spool/seedpeer
 READINGS=$SPOOL/readings.jsonl
@@ -101,28 +101,128 @@ post_a_file() {
 	on alpha "runuser -u nobody -- test ! -x $SPOOL"
 }
 
-# start_the_timer HOST SCRIPT CALENDAR: with the page's first or second script. The timer has
-# missed its last time, so it starts the service at once.
-start_the_timer() {
-	local job=(posts 'A nightly backup') units=/etc/systemd/system
-	on "$1" "$(saved "${job[@]}" "$2" '>/usr/local/bin/backups')
-		$(saved "${job[@]}" 3 ">$units/backups.service")
-		$(saved "${job[@]}" 4 ">$units/backups.timer")
-		sed -i s/03:00/$3/ $units/backups.timer
-		mkdir -p /var/lib/systemd/timers
+BACKUP_JOB=(posts 'A nightly backup')
+
+# open_a_till HOST JOURNAL_MODE: it sells 20 times a second, and ends at its first failed write.
+open_a_till() {
+	on "$1" 'useradd -r till; install -d -o till -m 700 /srv/till; cd /srv/till
+		runuser -u till -- sqlite3 till.db "PRAGMA journal_mode = '"$2"'" \
+			"CREATE TABLE sales AS SELECT randomblob(1000) FROM generate_series(1, 20000)"
+		systemd-run --quiet --unit till --uid till sh -c "
+			while sleep 0.05; do echo \"INSERT INTO sales VALUES (1);\"; done |
+			sqlite3 -bail -cmd \".timeout 30000\" /srv/till/till.db"'
+}
+
+# Both shops get a tag and an agent, and then nobody can log in.
+open_two_shops() {
+	local host
+	create_behind_router shop18
+	boot shop18
+	install_package shop18 "$package"
+	on alpha "$(guide 2 | sed -n s/beta/shop18/p | grep -w join)"
+	as_ann 'mkdir .ssh; ssh-keygen -q -t ed25519 -N "" -f .ssh/id_ed25519'
+	for host in shop17 shop18; do
+		cp "$WORK/alpha/home/ann/.ssh/id_ed25519.pub" "$WORK/$host/root/keys.pub"
+		on $host "echo SEEDPEER_PEER_TAGS=role=shop >>/etc/seedpeer/peer-any.env
+			systemctl restart seedpeer-peer@any; systemctl disable --now ssh
+			$(documented rollouts '2. Start the agent' 1)"
+		eventually as_ann "seedpeer-peer get seedpeer.deploy.agent.$host"
+	done
+	eventually on alpha 'seedpeer-peer query ping --tag role=shop --expect 2'
+	open_a_till shop17 wal
+	open_a_till shop18 delete
+}
+
+# A job with a wrong path is not installed.
+deploy_the_backup_job() {
+	as_ann "mkdir backups; $(saved "${BACKUP_JOB[@]}" 1 '>backups/job')
+		sed -i s/till.db/typo.db/ backups/job"
+	fails_with 'reload: .*; restored' as_ann "$(recipe 'A nightly backup' posts)"
+	as_ann "$(saved "${BACKUP_JOB[@]}" 1 '>backups/job')
+		$(recipe 'A nightly backup' posts)"
+	eventually as_ann "ls $SPOOL/backups/shop17/till-* $SPOOL/backups/shop18/till-*"
+}
+
+import_the_backups() {
+	local host
+	on alpha "cp -r ~ann/backups /opt; $(saved "${BACKUP_JOB[@]}" 2 '>/opt/backups/job')
+		sed -i s/=till/=ann/\;s/03:00/hourly/ /opt/backups/backups.*
+		$(documented "${BACKUP_JOB[@]}" 1); systemctl stop backups.timer"
+	for host in shop17 shop18; do
+		as_ann "! ls -A $SPOOL/backups/$host | grep ."
+		as_ann "gzip -dc shop-backups/$host/till-????-??-??.db.gz >till.db
+			sqlite3 till.db 'PRAGMA integrity_check' 'SELECT count(*) > 20000 FROM sales' |
+				xargs | grep -x 'ok 1'"
+		on $host 'systemctl is-active till; ! ls -A /var/cache/backups | grep .'
+	done
+}
+
+# overdue SHOP...: the alert fires for exactly these.
+overdue() {
+	on alpha 'curl -fsS http://127.0.0.1:9090/api/v1/alerts | jq -r ".data.alerts[]
+		| select(.labels.alertname == \"SeedpeerBackupOverdue\" and .state == \"firing\")
+		| .annotations.summary" | tee /dev/stderr | cut -d" " -f1 | sort | xargs | grep -x "'"$*"'"'
+}
+
+# The page's configuration, but the alerts fire at once.
+start_prometheus() {
+	local config
+	config=$(section monitoring Alerts | sed -n '/^```yaml/,/^```$/{/^```/!p}' | found 'prometheus.yml')
+	on alpha "$(documented monitoring Prometheus 1)
+		sed '/^ *for: /d' /usr/share/doc/seedpeer/examples/alerts.yml >/etc/prometheus/alerts.yml
+		echo ${config@Q} | sed s,/usr/share/doc/.*/,, >/etc/prometheus/prometheus.yml
+		echo 'global: {scrape_interval: 2s, evaluation_interval: 2s}' >>/etc/prometheus/prometheus.yml
+		systemctl restart prometheus"
+}
+
+# The timer has missed its last time, so it starts the job at once.
+miss_a_night() {
+	on "$1" "systemctl stop backups.timer
 		touch -d '2 days ago' /var/lib/systemd/timers/stamp-backups.timer
-		$(documented "${job[@]}" 1)"
-	eventually on "$1" 'journalctl -u backups.service | grep Finished'
+		systemctl start backups.timer"
+}
+
+# Containers share one clock, so the arrivals are set back instead of waiting for two nights.
+one_shop_stops_sending() {
+	on alpha "systemctl stop seedpeer-peer@any
+		runuser -u seedpeer -- sqlite3 /var/lib/seedpeer/peer-any/collected.db \
+			'UPDATE arrivals SET arrived_ms = arrived_ms - 37 * 3600000'"
+	start_prometheus
+	eventually overdue shop17 shop18
+	on shop18 'systemctl stop till; mv /srv/till /srv/moved'
+	miss_a_night shop17
+	miss_a_night shop18
+	eventually on shop18 'systemctl is-failed backups'
+	eventually overdue shop18
+	overdue shop18
+	as_ann "$(recipe 'Which shop has sent no backup[?]' posts) |
+		jq -r 'select(.age_s > 3600).machine' | xargs | grep -x shop18"
+	fails_with '^shop18 *unhealthy *backups' as_ann 'seedpeer-deploy check --machine shop18'
+}
+
+close_the_silent_shop() {
+	push backups.target --remove
+	on shop17 '! systemctl is-active backups.timer'
+	on shop17 '! find /etc/systemd -name "backups.*" | grep .'
+	shut_down shop18
+	eventually on alpha 'seedpeer-peer forget shop18'
+	eventually overdue
 }
 
 back_up_at_night() {
-	on shop17 'mkdir /srv/till; head -c 5M /dev/urandom >/srv/till/sales'
-	start_the_timer shop17 1 03:00
-	eventually as_ann "ls $SPOOL/backups/shop17/till-*"
-	start_the_timer alpha 2 hourly
-	on alpha 'systemctl stop backups.timer'
-	as_ann "! ls -A $SPOOL/backups/shop17 | grep ."
-	as_ann 'tar -xzOf shop-backups/shop17/till-????-??-??.tar.gz' | cmp - "$WORK/shop17/srv/till/sales"
+	open_two_shops
+	deploy_the_backup_job
+	import_the_backups
+	one_shop_stops_sending
+	close_the_silent_shop
+}
+
+# The spool is lost with the disk, apart from a file that is newer than the backup's.
+restore_the_collector() {
+	on alpha "$(maintain 'Making a backup' 1)
+		cp -a $SPOOL spool; rm -r $SPOOL/*; echo newer >$READINGS
+		$(maintain 'Restoring a backup' 1)
+		diff -r spool $SPOOL; tar -xOf replaced-*.tar.gz ${READINGS#/} | grep -x newer"
 }
 
 # The advice of docs/shippers.md. The tool takes 3 s to stop, and then posts its last data.
@@ -144,7 +244,8 @@ start_without_the_spool() {
 }
 
 purge_both() {
-	as_ann 'seedpeer-peer post backups --file /srv/till/sales --machine office --confirm' shop17
+	as_ann 'head -c 5M /dev/urandom >sales
+		seedpeer-peer post backups --file sales --machine office --confirm' shop17
 	on_all "{ $(maintain 'Removing a machine' 1); } 2>&1 | tee /root/purged"
 	on shop17 "test ! -e $SPOOL; test ! -e /var/lib/seedpeer; test ! -e /var/log/seedpeer"
 }
@@ -155,10 +256,14 @@ collected_posts_stay_at_a_purge() {
 		ls -A /var/log/seedpeer | xargs | grep -x private
 		grep -cE "/var/(lib|log|spool)/seedpeer remains" /root/purged | grep -x 3'
 	collected linked unlinked farewell
-	as_ann "cat $SPOOL/backups/shop17/sales" | cmp - "$WORK/shop17/srv/till/sales"
+	as_ann "cat $SPOOL/backups/shop17/sales" | cmp - "$WORK/shop17/home/ann/sales"
 }
 
 posts() {
+	# shellcheck disable=SC2034 # create reads it
+	local -A BASES=([alpha]=base-office [shop17]=base-tills [shop18]=base-tills)
+	extend_base base-office sqlite3 prometheus
+	extend_base base-tills sqlite3
 	set_up_a_shop
 	set_up_the_collector
 	follow_the_page_of_posts
@@ -172,6 +277,7 @@ posts() {
 	post_beside_a_link
 	post_a_file
 	back_up_at_night
+	restore_the_collector
 	stop_a_tool_before_the_daemon
 	start_without_the_spool
 	purge_both
