@@ -147,8 +147,10 @@ images() {
 	add_boards
 	publish_round 1 spare
 	boards_have 1
+	on_boards 'runuser -u seedpeer -- touch /var/spool/seedpeer/kept'
 
 	reboot_boards shut_down
+	on_boards 'cd /var/spool/seedpeer; test -e kept; stat -c "%U %a" . | grep -x "seedpeer 2770"'
 	boards_have 1
 	add_a_signer
 	publish_round 2 ci
