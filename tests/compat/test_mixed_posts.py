@@ -1,5 +1,6 @@
 """Posts between the latest release and this version."""
 
+import errno
 import os
 import time
 
@@ -89,7 +90,8 @@ def test_a_posted_file_arrives(net, released, old):
     assert (office.arrived(), office.losses()) == (hashes({"a": data}), [])
 
 
-def test_a_program_gets_confirmations_from_an_old_daemon(net, released, seedpeer, monkeypatch):
+@only("0.16.0")
+def test_a_program_posts_what_an_old_daemon_can_take(net, released, seedpeer, monkeypatch):
     start_seeds(net)
     shop, office = gather(net, ReportHost(net, "shop").install(released),
                           ReportHost(net, "office", **{"queries__post/readings": "tee readings"}))
@@ -98,6 +100,10 @@ def test_a_program_gets_confirmations_from_an_old_daemon(net, released, seedpeer
     (shop.directory / "a").write_bytes(data)
     with seedpeer.Peer({"receive": False, "wait": 60}) as peer:
         peer.post_file("reports", "a", machine="office", confirm=True)
+        for size in 32769, 16 << 20:
+            with pytest.raises(OSError, match="daemon is older than this program") as refusal:
+                peer.post("readings", bytes(size), machine="office")
+            assert refusal.value.errno == errno.ENOTSUP
         peer.post("readings", "21.5", machine="office", confirm=True)
     assert (office.arrived(), collected(office)) == (hashes({"a": data}), ["21.5"])
 

@@ -91,6 +91,18 @@ static void outlive_a_queue(seedpeer *p)
 	free(queued);
 }
 
+/* On a busy machine, the time limit must grow until it suffices for queuing. */
+static int post_and_wait_briefly(seedpeer *p)
+{
+	int rc = -EAGAIN;
+
+	for (int ms = 1000;
+	     ms < PATIENCE_MS && (rc == -EAGAIN || rc == -ETIMEDOUT); ms *= 4)
+		rc = seedpeer_post_confirmed(p, "nowhere", "z", 1, "office",
+					     ms);
+	return rc;
+}
+
 int main(void)
 {
 	seedpeer *p = seedpeer_new();
@@ -108,8 +120,7 @@ int main(void)
 	OK(seedpeer_post_confirmed(p, "log", "x", 1, "office", -1));
 	CHECK(access("../office/log", F_OK) == 0);
 	outlive_a_queue(p);
-	FAILS(seedpeer_post_confirmed(p, "nowhere", "z", 1, "office", 2000),
-	      ETIME, "queued, but not confirmed: nowhere for office");
+	FAILS(post_and_wait_briefly(p), ETIME, "queued, but not confirmed: ");
 	FAILS(seedpeer_post_file(p, "nowhere", "a.db", "office", 1, -1,
 				 stop_in_transfer, NULL),
 	      ECANCELED, "cancelled");

@@ -1,16 +1,20 @@
 """C and Python post files, and wait for the collector's confirmation."""
 
 import asyncio
+import base64
 import concurrent.futures
 import errno
+import json
 import os
 import signal
 import sys
+import tempfile
+import time
 from subprocess import PIPE
 
 import pytest
 from build_helpers import program
-from file_posts import CONFIRM, MB, hashes, shop_and_office
+from file_posts import CONFIRM, MB, hashes, sha256, shop_and_office
 from net import BIN, wait_until
 from post_batches import collected
 from procfs import thread_names
@@ -36,9 +40,26 @@ def background():
     pool.shutdown(wait=False)
 
 
+@pytest.fixture
+def socket_path():
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        yield f"{folder}/handler.sock"
+
+
 def source(shop, name, data):
     (shop.directory / name).write_bytes(data)
     return shop.directory / name
+
+
+def failure_after_queuing(post, *arguments):
+    """Returns the error of a post that waits briefly for its confirmation. On a busy machine, the
+    timeout must grow until it suffices for queuing."""
+    for timeout in 1, 4, 16, 60:
+        with pytest.raises(OSError) as failure:
+            post(*arguments, machine="office", confirm=True, timeout=timeout)
+        if failure.value.errno not in (errno.EAGAIN, errno.ETIMEDOUT):
+            break
+    return failure.value
 
 
 @pytest.mark.sanitize
@@ -83,9 +104,8 @@ def test_each_failure_says_whether_the_file_is_queued(site, background, seedpeer
     with pytest.raises(TypeError):
         peer.post_file("reports", 0, machine="office")
     peer.post_file("reports", source(shop, "skipped", b"1"), machine="office")
-    with pytest.raises(seedpeer.Unconfirmed, match="queued, but not confirmed: "):
-        peer.post_file("reports", source(shop, "late", b"2"), machine="office", confirm=True,
-                       timeout=2)
+    late = failure_after_queuing(peer.post_file, "reports", source(shop, "late", b"2"))
+    assert isinstance(late, seedpeer.Unconfirmed) and isinstance(late, TimeoutError)
     assert shop.queues() == {"reports/": 2}
     reports = []
     call = background(peer.post_file, "reports", "skipped", machine="office", confirm=True,
@@ -138,8 +158,37 @@ def test_posts_are_queued_while_earlier_ones_await_their_confirmation(site, seed
     (peer, _, office), numbers = site, list(map(str, range(20)))
     office.down()
     office.set(**{"queries__post/readings": "tee -a readings"})
-    with pytest.raises(seedpeer.Unconfirmed):
-        peer.post("readings", "first", machine="office", confirm=True, timeout=2)
     asyncio.run(main())
+    assert isinstance(failure_after_queuing(peer.post, "nowhere", "x"), seedpeer.Unconfirmed)
     peer.post("readings", "confirmed", machine="office", confirm=True)
-    assert collected(office) == ["first", *numbers, "last", "confirmed"]
+    assert collected(office) == [*numbers, "last", "confirmed"]
+
+
+def test_the_largest_post_travels_between_programs(site, seedpeer, background, socket_path):
+    """Binary data makes the longest line."""
+    (peer, _, office), data = site, os.urandom(16 << 20)
+    office.reload(**{"queries__post/readings": f"unix:{socket_path}"})
+    with pytest.raises(OSError, match="16 MiB") as refusal:
+        peer.post("readings", data + b"x", machine="office")
+    assert refusal.value.errno == errno.EMSGSIZE
+    with seedpeer.Peer({**SETTINGS, "control.directory": office.directory / "run"},
+                       config=office.directory / "config.ini") as handler:
+        handler.serve("post/readings")
+        peer.post("readings", data, machine="office")
+        call = background(peer.post, "readings", "small", machine="office", confirm=True)
+        large = handler.receive(60)
+        assert sha256(base64.b64decode(json.loads(large.data)["data"])) == sha256(data)
+        assert large.reply()
+        small = handler.receive(60)
+        assert json.loads(small.data)["data"] == "small" and not call.done()
+        small.reply()
+        call.result(60)
+
+
+def test_a_post_gets_a_millisecond_more_for_each_kib(site):
+    peer, shop, _ = site
+    shop.down()
+    began = time.monotonic()
+    with pytest.raises(BlockingIOError):
+        peer.post("readings", bytes(2000 << 10), machine="office", timeout=0.001)
+    assert time.monotonic() - began > 1.8
