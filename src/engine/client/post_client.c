@@ -5,7 +5,6 @@
 #include "engine/client/file_client.h"
 #include "io/admin/control.h"
 #include "io/os/clock.h"
-#include "io/os/exits.h"
 #include "wire/answer.h"
 
 #include <errno.h>
@@ -89,7 +88,8 @@ static bool lacks_large_posts(struct post_client *c, size_t bytes, int status)
 		return status == RPC_INVALID &&
 		       strstr(buf_said(&c->answer), RPC_POST_USAGE) != NULL;
 	return status == RPC_TOO_LARGE ||
-	       (bytes > RPC_POST_BYTES_MAX && status == EXIT_USAGE);
+	       (bytes > RPC_POST_BYTES_MAX &&
+		rpc_is_unknown_call(status, buf_said(&c->answer)));
 }
 
 static int call_daemon_once(struct post_client *c, const char *request,
