@@ -21,7 +21,7 @@ import time
 import file_posts
 from net import wait_until
 from owners import OFFICE
-from storm_fleet import LARGEST_STORE
+from storm_fleet import LARGEST_STORE, LAYOUT
 from storm_machine import AS_DAEMON
 
 REFUSAL = re.compile(r"(?<!perhaps )not (published|written|queued)")
@@ -200,15 +200,25 @@ class Posts(Work):
         name, collector = chance.choice(list(self.targets))
         kinds = ["good"] * 5 + ["bad"] * (name == "orders")
         fillers = chance.choices(kinds, k=chance.choice([1, 1, 5]))
-        if chance.random() < 0.1:
-            fillers[0] = large_filler(chance)
+        if chance.random() < 0.2:
+            fillers[0] = self.large_filler((machine, name, collector), chance)
         return self.post(machine, name, collector, fillers,
                          chance.choice(["command", "command", "confirm", "http"]))
 
     def act_everywhere(self, chance):
         return [self.post(machine, name, collector,
-                          ["good", large_filler(chance, 20_000), *["bad"] * (name == "orders")], "confirm")
+                          [self.large_filler((machine, name, collector), chance),
+                           "good", *["bad"] * (name == "orders")], "confirm")
                 for machine in self.fleet.machines for name, collector in self.targets]
+
+    def large_filler(self, queue, chance):
+        """Makes a post that travels in pieces, while the queue's share of the store can keep it
+        for a restored collector."""
+        machine, size = queue[0], chance.randint(33_000, 150_000)
+        room = (LAYOUT[machine.name][1] << 20) // 12 - sum(map(len, list(self.sent[queue])))
+        if not machine.lacked_room:
+            size = min(size, room // 2)
+        return chance.randbytes(size // 2).hex() if size > 32768 else "good"
 
     def post_backlog(self, machine, chance):
         """It exceeds the smallest queue."""
@@ -297,11 +307,6 @@ class Posts(Work):
             may_be_lost = is_erased and sender.lacked_room and number_of(text) < max([0, *gaps])
             if is_kept and text not in first and not may_be_lost:
                 yield f"post {number_of(text)} is missing"
-
-
-def large_filler(chance, most=100_000):
-    """Makes a post that travels in pieces. It has up to twice `most` bytes."""
-    return chance.randbytes(chance.randint(17_000, most)).hex()
 
 
 def is_bad(text):
