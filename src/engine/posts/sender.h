@@ -18,5 +18,9 @@ void post_queue_remove(struct post_queues *all, struct post_queue *q)
 bool post_queue_must_yield(const struct post_queue *q);
 /* Returns whether any other queue is sending a backlog. */
 bool post_queue_shares_link(const struct post_queue *q);
+/* Returns whether another queue has met a new incarnation of the collector
+ * since `q` last asked it. The collector may have been restored, so an idle
+ * queue asks for its mark while it still keeps what may be lacking. */
+bool post_queue_must_probe(const struct post_queue *q, int64_t asked_ms);
 
 #endif

@@ -72,3 +72,14 @@ def test_a_tight_disk_gets_the_room_of_a_handled_post_back(net):
     wait_until(lambda: free_bytes() > 4 * MIB, 60)
     first = (shop.office.directory / "log").read_text().splitlines()[0]
     assert base64.b64decode(json.loads(first)["data"]) == data
+
+
+@pytest.mark.slow
+def test_a_collector_sets_a_large_post_aside_only_with_room_to_spare(net):
+    shop = PostingShop(net)
+    shop.office.down()
+    shop.office.set(hooks__post_retry_for="1m", **{"queries__post/log": "sh -c 'exit 65'"})
+    shop.office.up_on_tmpfs(58)
+    assert shop.call("POST", PLAIN, bytes(12 * MIB))[0] == 200
+    wait_until(lambda: "no room to set it aside" in shop.ask("to", "posts")[0]["trouble"], 120)
+    assert shop.status()["posts_waiting"] == 1

@@ -248,3 +248,45 @@ CASE(a_file_that_was_given_up_is_handled_but_not_confirmed)
 	assert_int_equal(post_client_confirm(&client, 1, 5), RPC_MISSING);
 	assert_int_equal(w.calls, 1);
 }
+
+static int post_bytes(size_t n)
+{
+	static const uint8_t data[4 << 20];
+
+	client.has_files = false;
+	return post_client_call(&client, RPC_POST, (struct bytes){ data, n },
+				"key=k");
+}
+
+CASE(a_call_gets_a_millisecond_more_for_each_kib)
+{
+	/* Any call has 5 s beyond its deadline. */
+	SCRIPT({ .after_ms = WAIT_MS + 5000 + 4095 });
+	assert_int_equal(post_bytes(4 << 20), RPC_OK);
+}
+
+CASE(a_large_post_waits_for_a_daemon_that_can_take_it)
+{
+	SCRIPT({ .status = RPC_TOO_LARGE },
+	       { 2, .text = "the line is too long" }, { 0 });
+	assert_int_equal(post_bytes(4 << 20), RPC_OK);
+	assert_int_equal(w.calls, 3);
+}
+
+CASE(a_gap_waits_for_a_daemon_that_knows_it_and_says_why)
+{
+	SCRIPT({ RPC_INVALID, .text = RPC_POST_USAGE });
+	assert_int_equal(post_bytes(0), RPC_INVALID);
+	client.gap = 1;
+	assert_int_equal(post_bytes(0), RPC_UNAVAILABLE);
+	assert_string_equal(buf_said(&client.answer), DAEMON_TOO_OLD);
+	assert_int_equal(w.now_ms, WAIT_MS);
+}
+
+CASE(a_file_that_can_never_fit_is_not_offered_again)
+{
+	SCRIPT({ .status = RPC_TOO_LARGE });
+	assert_int_equal(post_client_queue_file(&client, w.path),
+			 RPC_TOO_LARGE);
+	assert_int_equal(w.calls, 1);
+}

@@ -1,4 +1,5 @@
-/* Which of a daemon's queues must yield to another, or share the link. */
+/* Which of a daemon's queues must yield to another, share the link, or ask a
+ * restarted collector. */
 #include "engine/posts/sender.h"
 
 #include "core/posts/post_window.h"
@@ -39,4 +40,26 @@ TEST(a_queue_shares_the_link_with_an_earlier_or_later_backlog)
 	assert_true(post_queue_shares_link(&first));
 	last.outcome = POST_ABSENT;
 	assert_false(post_queue_shares_link(&first));
+}
+
+TEST(a_new_incarnation_makes_the_other_queues_of_its_collector_ask_once)
+{
+	static struct post_queues all;
+	static struct post_queue active = { .all = &all },
+				 idle = { .all = &all, .next = &active };
+
+	all.first = &idle;
+	active.collector_run = 2;
+	active.collector_run_ms = 100;
+	assert_true(
+		post_queue_must_probe(&idle, 50)); /* it never got an answer */
+	idle.collector_run = 1;
+	assert_true(post_queue_must_probe(&idle, 100));
+	assert_false(
+		post_queue_must_probe(&idle, 101)); /* even if that failed */
+	idle.collector_run = 2;
+	assert_false(post_queue_must_probe(&idle, 50));
+	idle.collector_run = 1;
+	memcpy(active.spool.id.machine, "depot", sizeof "depot");
+	assert_false(post_queue_must_probe(&idle, 50));
 }
