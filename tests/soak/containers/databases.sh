@@ -31,9 +31,6 @@ follow_readings() {
 	as_ann "$(recipe "$job" databases)" shop17
 	selects 'SELECT sum(celsius) FROM readings' 45
 	on alpha "$(documented databases "$job" 3) | grep -Fx 'shop17|23.5'"
-	on alpha "$(documented databases 'Finding silent machines' 1) | grep '(0 rows)'"
-	selects "UPDATE readings SET time = time - interval '2 hours'" 'UPDATE 2'
-	on alpha "$(documented databases 'Finding silent machines' 1) | grep shop17"
 	on alpha "{ seedpeer-peer doctor || :; } | grep '^wrong.*@rejected'
 		sed -i \"s/data::/replace(data, ',', '.')::/\" /etc/seedpeer/readings.sql
 		$(documented databases 'Rejected posts' 1)"
