@@ -249,7 +249,8 @@ released() {
 	stage "build $version" run scripts/released.sh "$version"
 	stage 'nginx' unpack_nginx
 	stage 'promtool' unpack_promtool
-	PATH=$PATH:$PWD/build/nginx/usr/sbin PYTHONPATH=$PWD/tests/compat \
+	PATH=$PATH:$PWD/build/nginx/usr/sbin:$PWD/build/promtool/usr/bin \
+		PYTHONPATH=$PWD/tests/compat \
 		stage "the manual of $version" \
 		processes gcc "$source/tests/system" -p expected_differences -rfEx -n $WORKERS
 }
