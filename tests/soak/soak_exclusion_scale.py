@@ -114,6 +114,8 @@ class Traffic:
         for machine, moment in lost.items():
             times = [self.begun[name] for name in self.received(machine)]
             assert times and max(times) < moment, machine.name
+        for _, follower in self.consumers.values():
+            follower.kill()  # it never blocks SIGTERM, which net.close would await for each
         return len(wanted)
 
 
