@@ -39,6 +39,9 @@ EXPECTED = {
     # It seeks today's descriptions of message_retry_for, value_retry and resume in the old page.
     "test_packaging.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
         "Exit with 75 only for a retry",
+    # The old page lists seedpeer_post_lines_skipped_total.
+    "test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it":
+        "Expect other answers to HTTP posts",
 }
 
 
