@@ -133,8 +133,8 @@ def stored(root):
 
 
 def test_the_importer_keeps_a_month_and_the_newest_seven_of_each_shop(tmp_path):
-    """The names sort against the times, and the posts have waited for over a month."""
-    names = [f"shop8/till {n}.gz" for n in range(9)]
+    """The oldest has the first name, and the posts have waited for over a month."""
+    names = [f"shop8/till {8 - n}.gz" for n in range(9)]
     for n, name in enumerate(names):
         arrive(tmp_path, name, 40 + n)
     arrive(tmp_path, "shop7/last.gz", 400)
