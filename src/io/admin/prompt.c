@@ -14,7 +14,7 @@ _Static_assert((int)PROMPT_DONE == EXIT_DONE &&
 		       (int)PROMPT_UNREACHABLE == EXIT_UNREACHABLE,
 	       "same numbers");
 
-#define USAGE_COLUMN 14 /* of help */
+#define USAGE_COLUMN 16 /* of help */
 #define NAME_SHOWN 40   /* bytes of an unknown command */
 
 struct words {

@@ -241,8 +241,8 @@ TEST(a_refusal_is_harmless_and_short_and_in_json_an_object)
 TEST(help_shows_the_commands_that_are_for_people)
 {
 	expect("help", false, EXIT_DONE,
-	       "  echo TEXT     say it again\n"
-	       "  help          this list\n");
+	       "  echo TEXT       say it again\n"
+	       "  help            this list\n");
 	expect("help", true, EXIT_DONE,
 	       "{\"command\":\"echo TEXT\",\"help\":\"say it again\"}\n"
 	       "{\"command\":\"help\",\"help\":\"this list\"}\n");
