@@ -4,6 +4,7 @@
 #include "engine/posts/collector.h"
 #include "engine/posts/collector_impl.h"
 #include "engine/posts/pending.h"
+#include "engine/posts/post_memory.h"
 #include "invariant.h"
 
 WRAP(pending_add);
@@ -64,6 +65,8 @@ static void check_group(const struct batch_job *first)
 		INVARIANT(v->turn.stored + v->turn.rejected == 0);
 		INVARIANT(!v->search.has_moved || !v->batch.is_oldest);
 		INVARIANT(v == first || v->file != NULL);
+		INVARIANT(v == first ||
+			  v->batch.large_size <= POST_MEMORY_FREE);
 		for (const struct batch_job *u = first; u != v;
 		     u = u->next_in_group)
 			INVARIANT(u->batch.last.run != v->batch.last.run);

@@ -62,7 +62,8 @@ def test_the_age_grows_with_the_collectors_clock(net):
         return int(*re.findall(sample, metrics, re.M))
 
     net.start_seeds(1)
-    office = ReportHost(net, "office", shims=True, http__listen=f"127.0.0.1:{free_port('127.0.0.1')}")
+    office = ReportHost(net, "office", shims=True,
+                        http__listen=f"127.0.0.1:{free_port('127.0.0.1')}")
     office.set(**{"queries__post/log": f"'file:{office.directory}/log'"})
     office.up().wait_status(machines=1)
     assert deliver(office, 1, 0, b"from 1970", name="log", sender="office") == (1, 1)

@@ -9,7 +9,8 @@ import time
 import pytest
 from file_posts import ReportHost
 from net import wait_until
-from post_batches import OLDEST, PIECE, answer, collected, deliver, large_pieces, stream
+from post_batches import (OLDEST, PIECE, answer, batch, collected, deliver, large_pieces, offer,
+                          stream)
 
 KEY = "queries__post/readings"
 TEXT = "".join(f"line {i}\n" for i in range(60000))  # more than a socket's buffer holds
@@ -17,10 +18,10 @@ PIECES = large_pieces(1, TEXT.encode())
 MIB = 1 << 20
 
 
-def start(net, script=None, **settings):
+def start(net, script=None, shims=False, **settings):
     """Starts a collector whose handler is that script, or else the file `readings`."""
     net.start_seeds(1)
-    host = ReportHost(net, "office")
+    host = ReportHost(net, "office", shims)
     (host.directory / "handler").write_text(script or "")
     host.set(**{KEY: "sh handler" if script else f"'file:{host.directory}/readings'", **settings})
     return host.up()
@@ -125,6 +126,7 @@ def test_a_socket_handler_may_refuse_a_post_without_reading_it(served):
         assert answer(conn) == "failed: HTTP status 503\n"
 
 
+@pytest.mark.slow
 def test_hung_handlers_share_a_bound_on_memory_that_spares_small_posts(net):
     def begin(run, name):
         return stream(host, large_pieces(run, content, name=name))
@@ -136,11 +138,21 @@ def test_hung_handlers_share_a_bound_on_memory_that_spares_small_posts(net):
         return conn
 
     script = "touch started-$1; while [ -e gate-$1 ]; do sleep 0.1; done; cat >/dev/null"
-    host, content = start(net, script, **{
+    host, content = start(net, script, shims=True, **{
         f"queries__post/{name}": f"sh handler {name}" for name in ("a", "b", "c", "d", "other")
     }), b"x" * 16 * MIB
     hung = [hang(run, name) for run, name in enumerate("abc", 1)]
-    late = begin(4, "d")
+    # With its time used up, a post that gets its turn but no memory is sent away.
+    (host.directory / "gate-d").touch()
+    small = offer(host, batch(7, 0, b"x", name="d"))
+    wait_until((host.directory / "started-d").exists)
+    unlucky = begin(4, "d")
+    assert unlucky.recv()["type"] == "Ping"
+    host.clock.set(uptime=27)
+    (host.directory / "gate-d").unlink()
+    assert answer(small) == (7, 1) and answer(unlucky).startswith("busy")
+    (host.directory / "started-d").unlink()
+    late = offer(host, large_pieces(4, content, name="d")[-1])
     assert late.recv()["type"] == "Ping"
     assert send(host, large_pieces(5, b"x" * 256 * 1024, name="other")) == (5, 1)
     # Pieces do not wait for their handler.
