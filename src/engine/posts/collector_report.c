@@ -20,17 +20,6 @@
 
 /* --- arrivals --- */
 
-/* Returns the name of the posts that entry i of [queries] handles, or NULL. */
-static const char *handled_name(const struct config *c, size_t i)
-{
-	const size_t prefix = strlen(CONFIG_POST_PREFIX);
-	const char *key = c->queries[i].name;
-
-	return ascii_ncasecmp(key, CONFIG_POST_PREFIX, prefix) == 0
-		       ? key + prefix
-		       : NULL;
-}
-
 static int compare_times(const void *left, const void *right)
 {
 	const struct arrival *a = left, *b = right;
@@ -50,7 +39,8 @@ static bool gather(const struct member *me, const char *only, struct buf *out)
 	struct member_record m;
 
 	for (size_t i = 0; i < CONFIG_QUERIES_MAX; i++) {
-		const char *name = handled_name(me->config, i);
+		const char *name =
+			config_post_name(me->config->queries[i].name);
 
 		if (name == NULL ||
 		    (only != NULL && ascii_casecmp(name, only) != 0))
