@@ -122,8 +122,7 @@ void collector_report_losses(const struct config *c, struct buf *lines)
 
 	for (int tries = 0; atomic_exchange(&is_looking, true); tries++) {
 		if (tries == LOOK_TRIES) {
-			buf_str(lines, "the disk of a folder: handler does not "
-				       "answer, so its .lost cannot be read\n");
+			buf_str(lines, COLLECTOR_DEAD_DISK);
 			return;
 		}
 		(void)poll(NULL, 0, LOOK_PAUSE_MS);

@@ -5,6 +5,10 @@
 
 #include "engine/member/member.h"
 
+#define COLLECTOR_DEAD_DISK                               \
+	"the disk of a folder: handler does not answer, " \
+	"so its .lost cannot be read\n"
+
 /* Appends a JSON line for each sender's last post of each name, the longest
  * silence first. With a `name`, the machines that have never sent it come
  * first. Only known machines and present handlers count, so that `forget` ends
