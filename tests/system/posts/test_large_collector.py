@@ -160,6 +160,15 @@ def test_hung_handlers_share_a_bound_on_memory_that_spares_small_posts(net):
     assert not (host.directory / "started-d").exists()
     (host.directory / "gate-a").unlink()
     assert (answer(hung.pop(0)), answer(late)) == ((1, 1), (4, 1))
+    # One more post fits. So two for one file must not wait for each other's memory.
+    host.reload(**{"queries__post/log": f"'file:{host.directory}/shared.jsonl'"})
+    with host.fault("hold.write", "shared.jsonl") as reached:
+        waiting = [offer(host, batch(8, 0, b"x", name="log"))]
+        reached()
+        for run in 9, 10:
+            waiting.append(begin(run, "log"))
+            assert waiting[-1].recv()["type"] == "Ping"
+    assert [answer(conn) for conn in waiting] == [(8, 1), (9, 1), (10, 1)]
     for name in "bc":
         (host.directory / f"gate-{name}").unlink()
     assert [answer(conn) for conn in hung] == [(2, 1), (3, 1)]
