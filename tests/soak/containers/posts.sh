@@ -123,7 +123,7 @@ open_two_shops() {
 	as_ann 'mkdir .ssh; ssh-keygen -q -t ed25519 -N "" -f .ssh/id_ed25519'
 	for host in shop17 shop18; do
 		cp "$WORK/alpha/home/ann/.ssh/id_ed25519.pub" "$WORK/$host/root/keys.pub"
-		on $host "echo SEEDPEER_PEER_TAGS=role=shop >>/etc/seedpeer/peer-any.env
+		on $host "printf '[peer]\\ntags = role=shop\\n' >>/etc/seedpeer/config.ini
 			systemctl restart seedpeer-peer@any; systemctl disable --now ssh
 			$(documented rollouts '2. Start the agent' 1)"
 		eventually as_ann "seedpeer-peer get seedpeer.deploy.agent.$host"
@@ -137,7 +137,7 @@ open_two_shops() {
 deploy_the_backup_job() {
 	as_ann "mkdir backups; $(saved "${BACKUP_JOB[@]}" 1 '>backups/job')
 		sed -i s/till.db/typo.db/ backups/job"
-	fails_with 'reload: .*; restored' as_ann "$(recipe 'A nightly backup' posts)"
+	fails_with 'failed .* reload: ' as_ann "$(recipe 'A nightly backup' posts)"
 	as_ann "$(saved "${BACKUP_JOB[@]}" 1 '>backups/job')
 		$(recipe 'A nightly backup' posts)"
 	eventually as_ann "ls $SPOOL/backups/shop17/till-* $SPOOL/backups/shop18/till-*"
@@ -161,7 +161,8 @@ import_the_backups() {
 overdue() {
 	on alpha 'curl -fsS http://127.0.0.1:9090/api/v1/alerts | jq -r ".data.alerts[]
 		| select(.labels.alertname == \"SeedpeerBackupOverdue\" and .state == \"firing\")
-		| .annotations.summary" | tee /dev/stderr | cut -d" " -f1 | sort | xargs | grep -x "'"$*"'"'
+		| .annotations.summary" >alerts
+		cat alerts; cut -d" " -f1 alerts | sort | xargs | grep -x "'"$*"'"'
 }
 
 # The page's configuration, but the alerts fire at once.
