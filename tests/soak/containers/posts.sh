@@ -203,7 +203,7 @@ one_shop_stops_sending() {
 
 close_the_silent_shop() {
 	push backups.target --remove
-	on shop17 '! systemctl is-active backups.timer'
+	on shop17 'systemctl show -P ActiveState backups.timer | grep -x inactive'
 	on shop17 '! find /etc/systemd -name "backups.*" | grep .'
 	shut_down shop18
 	eventually on alpha 'seedpeer-peer forget shop18'
