@@ -292,7 +292,7 @@ static int64_t open_and_serve_tunnel(struct tunnel *l, struct waker *w)
 	struct config_liveness liveness = me->config->liveness;
 	struct message reply, listen = { .type = MSG_LISTEN };
 	struct talk t;
-	struct asker as = { &me->to_seeds, &l->self.addr, NULL, &t };
+	struct asker as = { &me->to_seeds, &l->self.addr, .keep = &t };
 	int64_t open_ms = 0;
 	enum err e;
 

@@ -37,7 +37,7 @@ enum err notice_ask(const struct config_seed *seed,
 		request = { .type = MSG_GET_NOTICE, .notice.serial = after };
 	struct addr anywhere = { 0 }, who;
 	struct talk t;
-	struct asker as = { &g, &anywhere, NULL, &t };
+	struct asker as = { &g, &anywhere, .keep = &t };
 	enum err e = seed_talk(seed, &as, &request, MSG_NOTICE, NULL,
 			       timeout_ms, &reply, &who);
 

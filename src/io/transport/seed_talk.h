@@ -13,6 +13,7 @@ struct asker {
 	const struct addr *from;
 	size_t *count;     /* NULL, or for how many seeds its name stands */
 	struct talk *keep; /* NULL, or the connection: open after ERR_OK */
+	bool skips_holders; /* the reply need not bring the seed's table */
 };
 
 /* Asks at each address of the seed's name, until one answers; the timeout

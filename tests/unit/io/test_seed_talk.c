@@ -112,7 +112,7 @@ static int64_t ask(struct fixture *f, const struct config_seed *seed,
 	struct message m = { .type = MSG_LIVELINESS }, reply = { 0 };
 	struct addr anywhere = { 0 }, who;
 	struct talk t;
-	struct asker as = { &f->greeting, &anywhere, NULL, &t };
+	struct asker as = { &f->greeting, &anywhere, .keep = &t };
 	pthread_t thread;
 	enum err e;
 
