@@ -54,13 +54,15 @@ static void print_config_option(const char *config)
 
 static void print_start_instructions(const char *config)
 {
-	printf("At each boot, before the daemons start, run:\n  %s refresh",
-	       program_invocation_name);
+	const char *state =
+		geteuid() != 0 ? " --state ~/.local/state/seedpeer-deploy" : "";
+
+	printf("At each boot, before the daemons start, run:\n  %s refresh%s",
+	       program_invocation_name, state);
 	print_config_option(config);
-	printf("Start the agent with:\n  %s agent", program_invocation_name);
-	if (geteuid() != 0)
-		printf(" --state ~/.local/state/seedpeer-deploy");
-	else if (child_default_user(config) != NULL)
+	printf("Start the agent with:\n  %s agent%s", program_invocation_name,
+	       state);
+	if (child_default_user(config) != NULL)
 		printf(" --user %s", child_default_user(config));
 	print_config_option(config);
 }

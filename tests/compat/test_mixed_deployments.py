@@ -8,7 +8,7 @@ import signal
 import pytest
 from deploy_fleet import DEPLOY, DeployFleet
 from deploy_lifeline import ALL_WORK, DIRECT, LifelineSite, firewall
-from deploy_operator import OperatedFleet, signal_family
+from deploy_operator import OperatedFleet, finish, signal_family
 from deploy_solo import Solo
 from net import SLOW, wait_until
 from releases import peer_of
@@ -34,18 +34,33 @@ def test_all_spellings_of_a_target_keep_its_hash_and_reach_an_old_agent(net, rel
     assert (fleet.app.read_text(), fleet.notes()) == ("2", "reloaded reloaded")
 
 
-def test_either_version_answers_run_and_check_of_the_other(net, released):
+def test_either_version_answers_check_but_runs_no_command_of_the_other(net, released):
     fleet, old = Solo(net), str(released / "bin/deploy")
     fleet.first.reload(store__files_quota="1M")  # its remark must disturb neither
     fleet.first.run("upload", "-", "log", input=bytes(1_000_000))
     fleet.first.wait_status(quota_of_files_percent=95)
-    for agent, command in (DEPLOY, old), (old, DEPLOY):
+    for agent, command, result in (DEPLOY, old, "refused"), (old, DEPLOY, "unsupported"):
         fleet.first.deploy_program = agent
         fleet.restart_agent()
         fleet.first.deploy_program = command
-        fleet.run(fleet.note("ran")).expect("0 ok")
+        fleet.run(fleet.note("ran")).expect(f"1 {result}")
         assert fleet.first.deploy("check").returncode == 0
-    assert fleet.notes() == "ran ran"
+    assert fleet.notes() == ""
+
+
+def test_an_old_command_that_upgrades_the_agent_still_gets_its_result(net, released):
+    fleet, hold = Solo(net), net.directory / "hold"
+    fleet.first.deploy_program = str(released / "bin/deploy")
+    fleet.restart_agent()
+    hold.touch()
+    script = f"{fleet.note('begun')}; while [ -e {hold} ]; do sleep 0.05; done; echo upgraded"
+    run = net.start(fleet.first.argv("run", script, "--all", "--json", "--sign", fleet.key), "run",
+                    expect=None)
+    wait_until(fleet.notes)
+    fleet.first.deploy_program = DEPLOY
+    fleet.restart_agent()
+    hold.unlink()
+    assert finish(run).expect("0 ok")["a"]["output"] == "upgraded\n"
 
 
 @pytest.mark.hosts

@@ -56,8 +56,8 @@ int command_refresh(const struct arguments *a)
 	struct key_id tried;
 
 	umask(022);
-	if (!keystore_init(k, a->config) || !keystore_lock(k) ||
-	    !keystore_install(k))
+	if (!trust_set_state(a->state) || !keystore_init(k, a->config) ||
+	    !keystore_lock(k) || !keystore_install(k))
 		return EXIT_WITH(EXIT_FAILED);
 	keystore_unlock(k);
 	f.user = f.user != NULL ? f.user : child_default_user(k->path);

@@ -157,6 +157,5 @@ repairs() {
 	install_by_command
 	outlast_the_wait
 	# apt has replaced the package that was pushed.
-	fails_with '^shop18 *unhealthy *upgrade .*the installed version is not' \
-		as_ann 'seedpeer-deploy check'
+	fails_with '^shop18 *unhealthy *upgrade  *health: status 1$' as_ann 'seedpeer-deploy check'
 }

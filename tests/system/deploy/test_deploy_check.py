@@ -53,9 +53,8 @@ def test_each_check_finds_what_is_wrong_now(net):
     down.write_text('"\033[2J\nb')
     fleet.app.write_text("mine")
     done = fleet.first.deploy("check")
-    assert done.returncode == 1 and done.stdout.startswith(
-        b'a  edited       app\na  unhealthy    app  health: status 1: "\\')
-    assert b"\033" not in done.stdout and done.stdout.count(b"\n") == 2
+    assert done.returncode == 1 and done.stdout == (
+        b"a  edited       app\na  unhealthy    app  health: status 1\n")
     fleet.restart_agent()  # its inspection reports the edit
     fleet.wait_status("1 edited")
     fleet.app.write_text("1")

@@ -16,6 +16,7 @@ from exclusion import ExclusionSite
 from lanes import turn  # noqa: F401
 from machine_helpers import needs_root
 from net import Terminal, holds, passed, wait_until
+from raw_asker import RawAsker
 
 
 def begin(fleet, command, *words, **how):
@@ -35,33 +36,6 @@ def running(fleet, first=":", **how):
         yield process
     finally:
         hold.unlink()
-
-
-class RawAsker:
-    """Writes questions by hand, as any member can."""
-
-    def __init__(self, fleet):
-        self.fleet, self.count = fleet, 0
-
-    def ask(self, text):
-        """Returns the result and the body of the answer. Each question has a new lane."""
-        self.count += 1
-        lane, host = f"member.other{self.count}", self.fleet.first
-        done = host.run("--put", f"seedpeer.deploy.question.{lane}", "--file", "-",
-                        input=text.encode())
-        assert done.returncode == 0
-        answer = wait_until(lambda: host.stored("answer").get(f"{lane}.a"), 30, "it answers")
-        return answer.split()[1], answer.partition("\n")[2]
-
-    def ticket(self):
-        return self.ask("seedpeer-question 1 ticket 1 0\na\n\n")[1]
-
-    def signed(self, life_ms=600000, space="seedpeer-run"):
-        text = (f"seedpeer-question 1 run 2 99\na {self.ticket()} {life_ms}\n\n"
-                f"{self.fleet.note('ran')}\n")
-        return text + subprocess.check_output(
-            ["ssh-keygen", "-q", "-Ysign", "-n", space, "-f", self.fleet.key], input=text,
-            text=True)
 
 
 @pytest.mark.sanitize
@@ -122,7 +96,7 @@ def test_a_command_needs_a_signer_of_everything_and_an_unspent_ticket(net):
     assert member.ask(member.signed(space="seedpeer-deploy"))[0] == "refused"
     assert member.ask(member.signed(life_ms=1)) == ("refused", "it arrived after the end of --wait")
     text = member.signed()
-    assert member.ask(text.replace("echo ran", "echo edited"))[0] == "refused"
+    assert member.ask(text.replace(" 600000 ", " 600001 "))[0] == "refused"
     assert member.ask(text)[0] == "unknown"
     assert fleet.notes() == ""
     text, spare = member.signed(), member.signed()

@@ -81,7 +81,8 @@ def test_health_is_logged_once_and_not_for_a_check(net):
     broken, hangs = solo.work / "broken", f"test $(wc -l <{solo.work}/notes) -lt 3 || sleep 600"
     solo.applies(solo.target("app", health=f"{printing(solo)}; test ! -e {broken}"), "v1")
     broken.touch()
-    assert "frame 39" in Outcome(solo.first.deploy("check", "--json", "--wait", 60))["a"]["error"]
+    done = solo.first.deploy("check", "--json", "--wait", 60)
+    assert Outcome(done)["a"]["error"] == "health: status 1"
     broken.unlink()
     assert not logged(solo, "health")
 

@@ -38,18 +38,20 @@ TEST(scripts_as_people_save_them)
 /* Prepares a script, and runs it as an agent does. */
 static struct spawn_end run(const char *text, char *variable)
 {
-	struct buf script = { 0 };
-	char *argv[] = { "/bin/sh", "-c", "--", NULL, NULL };
-	char *env[] = { "PATH=/usr/bin:/bin", variable, NULL };
+	struct buf script = { 0 }, exported = { 0 };
+	char *argv[] = { "/bin/sh", "-c", SCRIPT_STARTER, NULL };
+	char *env[] = { "PATH=/usr/bin:/bin", NULL, variable, NULL };
 	struct spawn how = { argv, env, .output_max = 1000, .timeout_ms = 60000,
 			     .stop_fd = -1 };
 	struct spawn_end end;
 
 	buf_str(&script, text);
 	assert_true(script_prepare(&script));
-	argv[3] = (char *)buf_text(&script);
+	buf_fmt(&exported, SCRIPT_VARIABLE "=%s", buf_said(&script));
+	env[1] = (char *)buf_text(&exported);
 	assert_int_equal(spawn_run(&how, &end), ERR_OK);
 	buf_free(&script);
+	buf_free(&exported);
 	return end;
 }
 
@@ -68,7 +70,7 @@ TEST(a_script_runs_as_its_first_line_says)
 		{ AWKWARD, AWKWARD, 0 },
 		{ "#!/bin/bash\nwc -l <$0\necho ${BASH_SOURCE/$0/same}",
 		  "2\nsame\n", 0 },
-		{ "#!/bin/bash\nstat -c %a $0 ${0%/*}", "755\n755\n", 0 },
+		{ "#!/bin/bash\nstat -c %a $0 ${0%/*}", "700\n700\n", 0 },
 		{ "#!/bin/sh -u\ncd /proc/$$/fd; for f in 3 4 5 6 7 8 9; do "
 		  "[ ! -L $f ] || echo $f; done",
 		  "", 0 },

@@ -1,0 +1,40 @@
+#include "deploy/pure/addressee.h"
+
+#include "wire/answer.h"
+#include "wire/voucher.h"
+
+static bool take_signed_ticket(const struct addressee *m,
+			       const struct sealed_asker *a, const char *body,
+			       struct sealed_ticket *t)
+{
+	const char *voucher = body + strcspn(body, "\n");
+	struct answer_field holder = answer_field(m->holder, "identity"), key;
+
+	if (m->recorded != NULL && !answer_is(m->holder, "replaced", "true"))
+		return sealed_take_ticket(a, body, m->name, m->recorded, t);
+	if (*holder.s == '\0')
+		return holder.found &&
+		       sealed_take_ticket(a, body, m->name, NULL, t);
+	key = answer_field(voucher, "key");
+	return proof_is_vouched(holder.s, key.s,
+				answer_field(voucher, "signature").s) &&
+	       sealed_take_ticket(a, body, m->name, key.s, t);
+}
+
+enum verdict addressee_take_ticket(const struct addressee *m,
+				   const struct sealed_asker *a,
+				   const char *body, struct sealed_ticket *t)
+{
+	struct hash number;
+
+	/* An agent of 0.16.0 answers with a bare number. Any member can forge
+	 * that, so it must never lead to a command in plain text. */
+	if (hash_parse(body, strlen(body), &number)) {
+		error_set("its agent cannot decrypt commands; upgrade it");
+		return VERDICT_UNSUPPORTED;
+	}
+	if (take_signed_ticket(m, a, body, t))
+		return VERDICT_OK;
+	error_set(HOLDER_REFUSAL, m->name, m->name);
+	return VERDICT_REFUSED;
+}

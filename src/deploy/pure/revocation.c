@@ -1,0 +1,83 @@
+#include "deploy/pure/revocation.h"
+
+#define BLANKS " \t\r"
+/* Every SSH public key begins with a small 32-bit length, in base64. */
+#define KEY_START "AAAA"
+
+static const char *next_line(const char *line)
+{
+	line += strcspn(line, "\n");
+	return *line == '\n' ? line + 1 : line;
+}
+
+/* Sets `grant` to the words of a line up to its key, between two newlines.
+ * Returns false for a comment, or a line without a key. */
+static bool read_grant(const char *line, struct buf *grant)
+{
+	buf_reset(grant);
+	line += strspn(line, BLANKS);
+	if (*line == '#')
+		return false;
+	for (size_t n; (n = strcspn(line, BLANKS "\n")) > 0;) {
+		bool is_key = grant->len > 0 &&
+			      strncmp(line, KEY_START, strlen(KEY_START)) == 0;
+
+		buf_fmt(grant, "%c%.*s%s", grant->len > 0 ? ' ' : '\n', (int)n,
+			line, is_key ? "\n" : "");
+		if (is_key)
+			return allocated((char *)buf_text(grant));
+		line += n + strspn(line + n, BLANKS);
+	}
+	return false;
+}
+
+static bool contains(struct buf *set, const struct buf *grant)
+{
+	return strstr(allocated((char *)buf_text(set)), grant->data) != NULL;
+}
+
+/* Adds the list's grants to a set, which has a newline around each. */
+static void add_grants(const char *list, struct buf *set)
+{
+	struct buf grant = { 0 };
+
+	if (set->len == 0)
+		buf_char(set, '\n');
+	for (; *list != '\0'; list = next_line(list))
+		if (read_grant(list, &grant) && !contains(set, &grant))
+			buf_str(set, grant.data + 1);
+	buf_free(&grant);
+}
+
+bool revocation_filter(const char *list, const char *revoked, struct buf *out)
+{
+	struct buf set = { 0 }, grant = { 0 };
+	bool any = false;
+
+	add_grants(revoked, &set);
+	for (; *list != '\0'; list = next_line(list)) {
+		if (read_grant(list, &grant) && contains(&set, &grant)) {
+			buf_char(out, '\n');
+			any = true;
+		} else {
+			buf_add(out, list, (size_t)(next_line(list) - list));
+		}
+	}
+	buf_free(&set);
+	buf_free(&grant);
+	return any;
+}
+
+void revocation_update(const char *revoked, const char *before,
+		       const char *after, struct buf *out)
+{
+	struct buf set = { 0 };
+	size_t listed;
+
+	add_grants(after, &set);
+	listed = set.len;
+	add_grants(revoked, &set);
+	add_grants(before, &set);
+	buf_str(out, (char *)allocated((char *)buf_text(&set)) + listed);
+	buf_free(&set);
+}
