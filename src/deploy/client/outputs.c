@@ -22,9 +22,11 @@ static size_t find_machine(const struct outputs *o, const char *name)
 
 void outputs_note_failure(struct outputs *o, const struct machine *m)
 {
-	if (o->count < OUTPUTS_MACHINES_MAX &&
-	    step_output_is_missing(m->result.error))
-		FORMAT(o->at[o->count++].name, "%s", m->about.name);
+	if (o->count == OUTPUTS_MACHINES_MAX ||
+	    !step_output_is_missing(m->result.error))
+		return;
+	FORMAT(o->at[o->count].name, "%s", m->about.name);
+	o->count++;
 }
 
 /* Keeps the machines' outputs, and sets `why` for the first that is missing.

@@ -89,7 +89,7 @@ def test_a_new_messenger_inherits_no_key(net):
     site = ExclusionSite(net, "a")
     ticket, agent = RawAsker(site).ticket(), site.first.agent
     machine_key = base64.b64decode("".join(site.first.file("machine-key").splitlines()[1:-1]))
-    responder = next(pid for pid in children(agent.pid) if children(pid))
+    responder = children(agent.pid)[2]  # after the keeper and the courier
     messenger, = children(responder)
     os.kill(messenger, signal.SIGKILL)
     wait_until(lambda: set(children(responder)) - {messenger})
@@ -183,6 +183,17 @@ def test_a_full_disk_is_recognized_in_the_output_of_prepare(net):
     assert blames[0] != blames[1]
 
 
+@pytest.mark.hosts
+@needs_root
+def test_the_output_is_kept_although_the_step_has_filled_the_disk(net):
+    solo = Solo(net)
+    mount = 'mount -t tmpfs -o size=256k,mode=755 small root; mkdir -m 700 root/agent; exec "$@"'
+    solo.restart_agent("--state", solo.root / "agent",
+                       prefix=["unshare", "-m", "sh", "-ec", mount, "sh"])
+    fill = "cat /dev/zero >big"
+    assert "No space left" in solo.fails(solo.target("app", prepare=fill), "1")
+
+
 def test_evident_secrets_are_not_pushed(net):
     solo = Solo(net)
     source = folder(solo.work / "site", a="x" * 131000, key=solo.key.read_text())
@@ -230,6 +241,16 @@ def test_only_a_release_brings_a_revoked_signer_back(net):
     assert not solo.trusts(solo.bob)
     solo.applies(solo.list_target(), solo.old)
     assert solo.trusts(solo.bob)
+
+
+def test_a_revocation_that_cannot_be_written_or_read_is_not_passed_over(net):
+    solo = Revoker(net)
+    state = solo.first.directory / "agent"
+    folder(folder(state / "revoked-signers.next") / "in-the-way")
+    assert "cannot write" in solo.fails(solo.list_target(), solo.ann)
+    assert solo.signers.read_text() == solo.old
+    folder(state / "revoked-signers")
+    assert not solo.trusts(solo.bob)
 
 
 def test_a_signer_can_return_to_an_earlier_line_of_its_own(net):

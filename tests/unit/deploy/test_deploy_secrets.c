@@ -89,7 +89,7 @@ TEST(a_request_names_one_release_and_is_no_script)
 		"seedpeer-output 1 app/abc \n",
 		"seedpeer-output 1 ../app/abc 7\n",
 		"seedpeer-output 1 * 7\n",
-		HEAD "more",
+		"seedpeer-output 1 app/abc 7\nmore",
 	};
 	struct output_request request;
 
