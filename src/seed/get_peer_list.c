@@ -107,6 +107,32 @@ static void forget_machine(struct seed *s, const char *name)
 			  "%s", name);
 }
 
+static bool is_not_holder_locked(struct seed *s, const struct member_record *m)
+	NEEDS(s->mu)
+{
+	uint64_t proof = registry_proof(s->registry, &m->id);
+	struct holder e;
+
+	if (proof == 0)
+		return false;
+	e = holders_find(seed_holders(s), about_split(m->about).name);
+	return holder_binds(&e) && holder_fingerprint(e.key) != proof;
+}
+
+/* Marks the daemons of a page whose names belong to others (R33). */
+static void mark_members_locked(struct exchange *x) NEEDS(x->seed->mu)
+{
+	struct msg_peer_list *page = &x->out.peer_list;
+
+	memset(x->marks, PAGE_MARK_NONE, page->members.n);
+	for (size_t i = 0; i < page->members.n; i++)
+		if (is_not_holder_locked(x->seed, &page->members.v[i])) {
+			x->marks[i] = PAGE_MARK_NOT_HOLDER;
+			page->marks =
+				(struct plain_text){ x->marks, page->members.n };
+		}
+}
+
 /* Followers ask twice a second, so the question is not logged. */
 bool answer_members(struct exchange *x)
 {
@@ -131,6 +157,8 @@ bool answer_members(struct exchange *x)
 		fill_machines_locked(x);
 	registry_members(s->registry, &x->in->get_peer_list, x->members,
 			 &x->out.peer_list);
+	if (q->has_after)
+		mark_members_locked(x);
 	mutex_unlock(&x->seed->mu);
 	return true;
 }

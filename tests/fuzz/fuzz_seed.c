@@ -15,6 +15,7 @@
 #include "io/os/clock.h"
 #include "io/transport/seed_talk.h"
 #include "seed/probe.h"
+#include "seed/names.h"
 #include "seed/recovery.h"
 #include "seed/seed.h"
 #include "wire/codec.h"
@@ -936,6 +937,32 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 }
 
 /* --- in place of the recovery after a restart --- */
+
+/* This seed has no keys, so no name has a holder. */
+struct holders *keys_holders(const struct keys *k)
+{
+	assert_null(k);
+	return NULL;
+}
+
+struct holder holders_find(struct holders *h, const char *name)
+{
+	(void)h, (void)name;
+	return (struct holder){ .rank = 0 };
+}
+
+void holders_answer(struct holders *h, uint64_t theirs,
+		    struct msg_peer_list *reply, struct buf *text)
+{
+	(void)h, (void)theirs, (void)reply, (void)text;
+}
+
+void names_note_claim(struct names *n, const struct msg_register *reg)
+{
+	(void)n;
+	assert_int_equal(world.locks, 0);
+	assert_true(reg->claims);
+}
 
 bool recovery_is_incomplete(const struct recovery *r)
 {

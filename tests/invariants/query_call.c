@@ -97,9 +97,10 @@ void __wrap_call_query_member(struct caller *c, struct waker *w,
 }
 
 enum err __wrap_call_dial(struct caller *c, struct waker *w, bool direct,
-			  const struct member_record *m, struct talk *t)
+			  bool prove, const struct member_record *m,
+			  struct talk *t)
 {
-	enum err e = __real_call_dial(c, w, direct, m, t);
+	enum err e = __real_call_dial(c, w, direct, prove, m, t);
 
 	seen.port_may_be_open |= e != ERR_REFUSED;
 	seen.last_dial_failed = e != ERR_OK;
@@ -170,7 +171,7 @@ static void check_receipt(const struct caller *c, const struct member_result *r)
 {
 	const struct query_connection *k = c->request->call;
 
-	if (r->outcome <= OUTCOME_LACKS_HOOK)
+	if (r->outcome <= OUTCOME_LACKS_HOOK || r->outcome == OUTCOME_REFUSED)
 		INVARIANT(r->settled);
 	else if (r->outcome <= OUTCOME_NO_ROOM ||
 		 r->outcome >= OUTCOME_UNREACHABLE)

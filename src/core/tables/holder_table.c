@@ -66,6 +66,13 @@ bool holder_is_key(const char *word)
 	return base64_decode_exact(word, strlen(word), key, sizeof key);
 }
 
+uint64_t holder_fingerprint(const char *key)
+{
+	struct hash hash = hash_of(key, strlen(key));
+
+	return big_endian(hash.b, sizeof(uint64_t)) | 1;
+}
+
 bool holder_binds(const struct holder *e)
 {
 	return strlen(e->key) == SIGN_KEY_TEXT;

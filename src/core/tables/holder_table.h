@@ -40,6 +40,8 @@ struct holder holder_table_find(const struct holder_table *t, const char *name);
 
 /* Returns whether the word is a public key in base64. */
 bool holder_is_key(const char *word);
+/* Returns a hash of a key, or of "" for a missing proof. It is never 0. */
+uint64_t holder_fingerprint(const char *key);
 /* Returns whether the name is for one identity only. */
 bool holder_binds(const struct holder *e);
 /* Returns whether a first use of the name would get it. */

@@ -2,6 +2,7 @@
 
 #include "io/os/clock.h"
 #include "io/transport/distance.h"
+#include "engine/roster/reserved_names.h"
 #include "engine/roster/watch.h"
 
 #include <stdlib.h>
@@ -62,6 +63,19 @@ static enum err wait_for_member_list(struct watch *w,
 							   : ERR_NOT_FOUND;
 }
 
+/* The seeds' marks do not count for names that the file of reserved names
+ * lists. */
+static void mark_not_holders(struct watch *w, struct buf *records)
+{
+	struct member_record *v = (void *)records->data;
+
+	for (size_t i = 0; i < records->len / sizeof *v; i++)
+		v[i].not_holder =
+			watch_is_not_holder(w, &v[i].id) &&
+			reserved_names_check_key(about_split(v[i].about).name,
+						 "", NULL) == NAME_OPEN;
+}
+
 /* Asks the seeds for the version of their member list, and for the list itself
  * unless `out` is NULL. */
 static enum err fetch_from_seeds(const struct snapshot_options *o,
@@ -85,6 +99,7 @@ static enum err fetch_from_seeds(const struct snapshot_options *o,
 		out->doubt = watch_incomplete_reason(w);
 		out->certain = watch_is_list_complete(w);
 		watch_for_each_member(w, append_member_record, &list->records);
+		mark_not_holders(w, &list->records);
 	}
 	watch_close(w);
 	return e;
@@ -226,6 +241,8 @@ static void append_member_line(struct buf *b, const struct member_record *m,
 		strcpy(since, "absent");
 	if (snapshot_is_undialable(m))
 		strcpy(since, "unreachable");
+	if (m->not_holder)
+		strcpy(since, "not-holder");
 	add_column(b, text_or_dash(about.name), widths.name);
 	add_column(b, snapshot_place(m).s, widths.address);
 	buf_fmt(b, "%-24s  %s\n", since, text_or_dash(about.tags));
@@ -249,6 +266,8 @@ void snapshot_record_json(struct buf *b, const struct member_record *m)
 		buf_str(b, ",\"relayed\":true");
 	if (snapshot_is_undialable(m))
 		buf_str(b, ",\"unreachable\":true");
+	if (m->not_holder)
+		buf_str(b, ",\"not_holder\":true");
 	buf_str(b, m->state == MEMBER_ABSENT ? ",\"absent\":true}\n" : "}\n");
 }
 

@@ -51,6 +51,9 @@ bool watch_is_list_complete(struct watch *w);
  * a seed is too old to report changes. */
 uint64_t watch_list_version(struct watch *w);
 size_t watch_for_each_member(struct watch *w, roster_callback *take, void *ctx);
+/* For a list that is read once: returns whether a seed says that the run is a
+ * daemon whose name belongs to another (R33). */
+bool watch_is_not_holder(struct watch *w, const struct identity *id);
 /* Stops the watch's threads and frees it. Accepts NULL. */
 void watch_close(struct watch *w);
 

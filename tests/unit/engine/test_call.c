@@ -28,7 +28,7 @@ static enum err dial(enum member_state state, unsigned turns,
 	m.id.addr.port = ntohs(name.sin_port);
 	sem_init(&c.dials, 0, turns);
 	sem_init(&c.absent_dials, 0, absent_turns);
-	e = call_dial(&c, NULL, false, &m, &t);
+	e = call_dial(&c, NULL, false, false, &m, &t);
 	if (e == ERR_OK)
 		talk_close(&t);
 	close(fd);
