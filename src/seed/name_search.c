@@ -1,7 +1,6 @@
 #include "seed/name_search.h"
 
 #include "io/net/seed_names.h"
-#include "io/os/clock.h"
 #include "io/transport/seed_talk.h"
 
 #include <stdio.h>
@@ -28,33 +27,60 @@ static void add_members(struct name_search *x, const struct msg_peer_list *page,
 	}
 }
 
-/* Asks each configured seed, which may include this one. With a search, it adds
- * the members that they name; without one, it takes their holders. */
-static void ask_seeds(struct seed *s, const struct message *request,
-		      struct name_search *x, struct waker *w)
+/* One question to all other seeds. */
+struct inquiry {
+	struct seed *seed;
+	struct message request;
+	struct name_search
+		*search; /* gets the members of the replies; or NULL */
+	bool skips_holders;
+	struct waker *waker;
+};
+
+static void ask_seed(const struct inquiry *q, const struct config_seed *other)
 {
-	struct config *c = malloc(sizeof *c);
+	struct seed *s = q->seed;
 	struct addr anywhere = { 0 }, who;
-	struct asker as = { &s->to_us, &anywhere, .skips_holders = x != NULL };
+	struct asker as = { &s->to_us, &anywhere,
+			    .skips_holders = q->skips_holders };
+	struct message reply = { 0 };
 
-	if (c == NULL)
-		return;
-	*c = *s->config;
-	seed_names_spread_all(c, clock_ms() + c->overlay.seed_timeout_ms);
-	for (size_t i = 0; c->seed_count > 1 && i < c->seed_count; i++) {
-		struct message reply = { 0 };
+	if (seed_talk(other, &as, &q->request, MSG_PEER_LIST, q->waker,
+		      s->config->overlay.seed_timeout_ms, &reply,
+		      &who) == ERR_OK &&
+	    q->search != NULL &&
+	    !network_differs(s->config->peer.network, reply.peer_list.network))
+		add_members(q->search, &reply.peer_list,
+			    q->request.get_peer_list.name,
+			    addr_is_loopback(&who));
+	message_clear(&reply);
+}
 
-		if (seed_talk(&c->seeds[i], &as, request, MSG_PEER_LIST, w,
-			      c->overlay.seed_timeout_ms, &reply,
-			      &who) == ERR_OK &&
-		    x != NULL &&
-		    !network_differs(c->peer.network, reply.peer_list.network))
-			add_members(x, &reply.peer_list,
-				    request->get_peer_list.name,
-				    addr_is_loopback(&who));
-		message_clear(&reply);
+/* A host name may stand for several seeds. One of them may be this seed under
+ * an address that it does not know, which does no harm. */
+static void ask_seeds(const struct inquiry *q)
+{
+	static const struct addr anywhere;
+	const struct config *c;
+
+	for (size_t i = 0; c = q->seed->config, i < c->seed_count; i++) {
+		struct config_seed other = c->seeds[i];
+		bool is_only_entry = c->seed_count == 1;
+		struct addr v[SOCK_RESOLVE_MAX];
+		size_t n, count;
+
+		if (seed_names_look_up(&other, &anywhere, q->waker, v, &n,
+				       &count) != ERR_OK)
+			continue;
+		if (count > 1 && other.of <= 1) {
+			other.of = (uint8_t)count;
+			for (other.nth = 0; other.nth < other.of; other.nth++)
+				ask_seed(q, &other);
+		} else if (!is_only_entry &&
+			   !addr_equal(v, &q->seed->self.addr)) {
+			ask_seed(q, &other);
+		}
 	}
-	free(c);
 }
 
 /* Any question brings the table along, so this one asks for nothing. */
@@ -64,7 +90,7 @@ void name_search_copy_holders(struct seed *s, struct waker *w)
 			     .get_peer_list = { .has_since = true,
 						.since = SEQ_MAX } };
 
-	ask_seeds(s, &m, NULL, w);
+	ask_seeds(&(struct inquiry){ s, m, .waker = w });
 }
 
 static void add_own_members(struct name_search *x, struct seed *s,
@@ -104,7 +130,7 @@ static void identify(struct name_search *x, struct name_runner *r,
 }
 
 void name_search_run(struct name_search *x, struct seed *s, const char *name,
-		     struct waker *w)
+		     bool copies_holders, struct waker *w)
 {
 	struct message m = { MSG_GET_PEER_LIST,
 			     .get_peer_list.has_after = true };
@@ -113,7 +139,7 @@ void name_search_run(struct name_search *x, struct seed *s, const char *name,
 	(void)snprintf(m.get_peer_list.name, sizeof m.get_peer_list.name, "%s",
 		       name);
 	add_own_members(x, s, &m.get_peer_list);
-	ask_seeds(s, &m, x, w);
+	ask_seeds(&(struct inquiry){ s, m, x, !copies_holders, w });
 	for (size_t i = 0; i < x->n; i++)
 		identify(x, &x->v[i], s, w);
 }

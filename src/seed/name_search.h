@@ -22,9 +22,10 @@ struct name_search {
 	bool unsure; /* a member was silent, or there were too many */
 };
 
-/* `w` may be NULL. */
+/* With `copies_holders`, it also does the work of name_search_copy_holders.
+ * `w` may be NULL. */
 void name_search_run(struct name_search *x, struct seed *s, const char *name,
-		     struct waker *w);
+		     bool copies_holders, struct waker *w);
 /* Merges the holders of all other seeds that answer. `w` may be NULL. */
 void name_search_copy_holders(struct seed *s, struct waker *w);
 

@@ -141,10 +141,11 @@ int remote_replace(void *seed, const struct prompt_request *q, struct buf *out)
 	if (seed_holders(seed) == NULL)
 		return prompt_fail(out, EXIT_FAILED, NO_KEY);
 	/* The new rank must beat what the other seeds have. */
-	name_search_copy_holders(seed, NULL);
-	if (o.identity != NULL)
+	if (o.identity != NULL) {
+		name_search_copy_holders(seed, NULL);
 		return decide(seed, o.name, o.identity, NULL, q->json, out);
-	name_search_run(&x, seed, o.name, NULL);
+	}
+	name_search_run(&x, seed, o.name, true, NULL);
 	if (x.identities != 1)
 		return refuse_to_choose(&x, o.name, out);
 	return decide(seed, o.name, x.found->key, &x.found->addr, q->json, out);
@@ -160,11 +161,10 @@ int remote_free(void *seed, const struct prompt_request *q, struct buf *out)
 		return prompt_fail(out, EXIT_USAGE, "usage: free NAME");
 	if (seed_holders(seed) == NULL)
 		return prompt_fail(out, EXIT_FAILED, NO_KEY);
-	name_search_copy_holders(seed, NULL);
+	name_search_run(&x, seed, o.name, true, NULL);
 	e = holders_find(seed_holders(seed), o.name);
 	if (*e.key == '\0')
 		return prompt_fail(out, EXIT_FAILED, "that name has no holder");
-	name_search_run(&x, seed, o.name, NULL);
 	for (const struct name_runner *r = x.v; r < x.v + x.n; r++)
 		if (strcmp(r->key, e.key) == 0) {
 			buf_fmt(out,

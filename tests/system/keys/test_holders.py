@@ -10,8 +10,8 @@ import signing
 from api_host import ApiHost
 from holders import (holders, identity_of, reboot, refusal, reinstall, replace, start_listed,
                      start_seeds, tell_seed, wait_heard)
-from machine_helpers import gather, machine, switch_off, verdicts
-from net import freeze, wait_until
+from machine_helpers import gather, is_listed, machine, switch_off, verdicts
+from net import free_port, freeze, wait_until
 from reserved import HANDLERS, STRANGER, ask_price, new_office, reserve
 
 OK, REFUSED = (0, ["office ok"]), (1, ["office refused"])
@@ -135,14 +135,17 @@ def test_a_machine_claims_its_name_only_once_its_identity_has_lasted(net):
 
 
 def test_a_name_stays_open_while_another_member_may_be_its_machine(net):
-    seed, = start_seeds(net, period="2s")
+    start_seeds(net)
     real = start_listed(net, machine(net, "real", peer__name="office"))
     twin = start_listed(net, new_office(net, "twin"))
     bind_later_name(net)
     assert "office" not in holders(net)
+    worker = f"{net.host}:{free_port(net.host)}"
+    twin.pipeline("--receive", "-l", worker, "--set", "peer.state_dir=worker")
+    wait_until(lambda: is_listed(net, worker))
     switch_off(net, real)
     wait_until(lambda: holders(net).get("office") == identity_of(twin))
-    assert " belongs to " in seed.log_text()
+    assert ask_price(twin)[0] == 0 and not marked(twin)
 
 
 def test_a_decision_reaches_the_other_seeds_and_survives_a_kill(net):
