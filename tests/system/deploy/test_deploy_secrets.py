@@ -124,6 +124,14 @@ def test_a_new_machine_key_needs_a_replacement(net):
     assert (site.work / "runs").read_text() == "x\nx\n"
 
 
+def test_a_machine_whose_name_belongs_to_another_gets_no_command(net):
+    site = ExclusionSite(net, "alpha")
+    other = base64.b64encode(os.urandom(32)).decode()
+    assert net.run(*site.first.prefix, SEED, "--to", "replace", "alpha", other).returncode == 0
+    sentence = "the name alpha belongs to another machine; if that was replaced, run"
+    assert sentence in site.run("true").expect("1 refused")["alpha"]["error"]
+
+
 def limited(target, key, options=""):
     return f"{target.stem}/{hashlib.sha256(target.read_bytes()).hexdigest()} {options}{public(key)}"
 
