@@ -290,6 +290,16 @@ def test_a_crash_after_the_commit_loses_no_revocation(net):
     assert not solo.trusts(solo.bob)
 
 
+def test_the_next_release_keeps_a_revocation_whose_rename_has_failed(net):
+    solo = Revoker(net)
+    solo.applies(solo.list_target(), solo.ann)
+    revoked = solo.first.directory / "agent/revoked-signers"
+    revoked.rename(f"{revoked}.next")
+    solo.applies(solo.list_target(), f"# only Ann\n{solo.ann}")
+    solo.signers.write_text(solo.old)
+    assert not solo.trusts(solo.bob)
+
+
 def test_a_folder_revokes_signers_but_a_kept_file_lifts_no_revocation(net):
     solo = Revoker(net)
     keys = folder(solo.root / "keys")
