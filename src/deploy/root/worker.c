@@ -15,13 +15,6 @@
 /* How long after the end of --wait a worker keeps an unpublished answer. */
 #define LINGER_MS 10000
 
-static void format_text_answer(enum verdict result, const char *text,
-			       struct buf *out)
-{
-	answer_begin(result, 0, 0, out);
-	buf_str(out, text);
-}
-
 /* Runs the verified script, and appends its status and output. */
 static void execute_script(const struct agent_question *q, const char *script,
 			   int64_t left_ms, int stop_fd, struct buf *answer)
@@ -41,10 +34,10 @@ static void execute_script(const struct agent_question *q, const char *script,
 
 	if (!exported || spawn_run(&how, &end) != ERR_OK) {
 		error_set("agent: cannot run sh: %m");
-		format_text_answer(VERDICT_REFUSED, error_text(), answer);
+		answer_format(VERDICT_REFUSED, error_text(), answer);
 	} else if (end.stopped) {
-		format_text_answer(VERDICT_UNKNOWN,
-				   "a shutdown or a signal ended it", answer);
+		answer_format(VERDICT_UNKNOWN,
+			      "a shutdown or a signal ended it", answer);
 	} else {
 		status = WIFSIGNALED(end.status) ? 128 + WTERMSIG(end.status)
 						 : WEXITSTATUS(end.status);
@@ -110,7 +103,7 @@ void worker_run(const struct responder *r, const struct ticket *t,
 	left_ms = ticket_left_ms(t, q, clock_ms());
 	if (!ok ||
 	    !(left_ms > 0 || FAIL("it arrived after the end of --wait"))) {
-		format_text_answer(VERDICT_REFUSED, error_text(), &answer);
+		answer_format(VERDICT_REFUSED, error_text(), &answer);
 		SAY("refused the command %s: %s", q->id, error_text());
 	} else if (reads) {
 		read_step_output(r->state, &request, &answer);
