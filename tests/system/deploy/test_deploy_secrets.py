@@ -63,6 +63,30 @@ def test_a_member_cannot_write_the_result(net):
     hold.unlink()
 
 
+def test_each_run_has_keys_of_its_own(net):
+    solo = Solo(net)
+
+    def body_of(kind):
+        text = wait_until(lambda: next((text for text in solo.first.stored("question").values()
+                                        if text.startswith(f"seedpeer-question 1 {kind} ")), None))
+        return text.split("\n\n")[1].splitlines()[0]
+
+    bodies, hold = set(), solo.work / "hold"
+    for _ in range(2):
+        hold.touch()
+        signal_family(solo.first.agent.pid, signal.SIGSTOP)
+        try:
+            run = net.start(solo.first.argv("run", f"while [ -e {hold} ]; do sleep 0.05; done",
+                                            "--all", "--json", "--sign", solo.key), "run")
+            bodies.add(body_of("ticket"))
+        finally:
+            signal_family(solo.first.agent.pid, signal.SIGCONT)
+        bodies.add(body_of("run"))
+        hold.unlink()
+        finish(run).expect("0 ok")
+    assert len(bodies) == 4
+
+
 def test_an_agent_runs_no_plain_text(net):
     solo = Solo(net)
     member = RawAsker(solo)
@@ -122,6 +146,17 @@ def test_a_new_machine_key_needs_a_replacement(net):
     (alpha.directory / "notice").mkdir()
     assert_refusal(run(), "cannot read the machines' keys")
     assert (site.work / "runs").read_text() == "x\nx\n"
+
+
+def test_the_key_in_the_notice_beats_the_first_that_was_seen(net):
+    site = ExclusionSite(net, "alpha", "shop")
+    alpha, shop = site.hosts
+    site.rekey().expect("0 applied applied")
+    alpha.stop_agent()
+    known = alpha.file("known-machines")
+    assert shop.public_key() in known
+    alpha.write("known-machines", known.replace(shop.public_key(), alpha.public_key()))
+    site.run("true", "--machine", "shop").expect("0 ok")
 
 
 def test_a_machine_whose_name_belongs_to_another_gets_no_command(net):

@@ -141,7 +141,8 @@ def test_a_name_stays_open_while_another_member_may_be_its_machine(net):
     bind_later_name(net)
     assert "office" not in holders(net)
     worker = f"{net.host}:{free_port(net.host)}"
-    twin.pipeline("--receive", "-l", worker, "--set", "peer.state_dir=worker")
+    twin.pipeline("--receive", "-l", worker, "--set", "peer.state_dir=worker",
+                  "--set", "peer.name=office")
     wait_until(lambda: is_listed(net, worker))
     switch_off(net, real)
     wait_until(lambda: holders(net).get("office") == identity_of(twin))
@@ -167,6 +168,17 @@ def test_a_decision_reaches_the_other_seeds_and_survives_a_kill(net):
     (net.directory / "seeds/seed-node1/names/blocked").mkdir(parents=True)
     done = tell_seed(net, "replace", "office", STRANGER)
     assert done.returncode == 1 and b"cannot save" in done.stdout + done.stderr
+
+
+def test_a_replacement_outranks_what_only_another_seed_has(net):
+    seeds = start_seeds(net, 2, period="1h")
+    assert seeds[1].ends() == 0
+    ahead = 10 ** 13  # the rank from a clock in the year 2286
+    (net.directory / "seeds/seed-node2/names").write_text(
+        f"seedpeer-names 1 - \noffice {STRANGER} {ahead}\n")
+    net.seed(1)
+    replace(net, "office", "any")
+    assert f"office any {ahead + 1}\n" in (net.directory / "seeds/seed-node1/names").read_text()
 
 
 def test_the_daemon_vouches_only_for_the_key_beside_its_configuration(net):

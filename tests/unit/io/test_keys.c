@@ -3,6 +3,7 @@
 #include "sockets.h"
 
 #include "io/os/exits.h"
+#include "io/transport/holders.h"
 
 #include <errno.h>
 #include <sys/prctl.h>
@@ -98,6 +99,17 @@ FIXTURE_TEST(reads_its_file_again)
 	assert_false(keys_have(f->keys, &before.v[0].id));
 	/* Who has keys lets nobody look. */
 	assert_int_equal(prctl(PR_GET_DUMPABLE, 0, 0, 0, 0), 0);
+}
+
+FIXTURE_TEST(only_a_new_primary_key_ends_the_copy_of_the_holders)
+{
+	struct holders *h = keys_holders(f->keys);
+
+	assert_true(holders_replace(h, "office", HOLDER_ANY));
+	assert_reloads(f, KEY_1 KEY_2, true, "12");
+	assert_string_equal(holders_find(h, "office").key, HOLDER_ANY);
+	assert_reloads(f, KEY_2 KEY_1, true, "21");
+	assert_string_equal(holders_find(h, "office").key, "");
 }
 
 FIXTURE_TEST(reads_on_when_it_is_interrupted)

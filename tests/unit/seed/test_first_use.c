@@ -1,6 +1,7 @@
 /* When a seed grants a claim, and when it leaves the name open. */
 #include "seed/names.h"
 
+#include "seed/recovery.h"
 #include "sockets.h"
 
 #include <fcntl.h>
@@ -19,7 +20,7 @@ static const struct row {
 	} members[2];
 	const char *holder;
 	const char *other_name; /* if it is not the claimant's */
-	bool lacks_socket;
+	bool lacks_socket, recovers;
 } rows[] = {
 	{ "beside a worker", { { ALIVE, A }, { ALIVE, "" } }, .holder = A },
 	{ "beside its former run",
@@ -30,6 +31,10 @@ static const struct row {
 	  { { ALIVE, A }, { ALIVE, B } },
 	  A,
 	  .other_name = "office2" },
+	{ "once the seed has recovered",
+	  { { ALIVE, A }, { ALIVE, "" } },
+	  A,
+	  .recovers = true },
 	{ "beside a namesake", { { ALIVE, A }, { ALIVE, B } }, .holder = "" },
 	{ "beside a silent member",
 	  { { ALIVE, A }, { PROBE_SILENT, "" } },
@@ -44,7 +49,26 @@ static const struct row {
 };
 
 static const struct row *row;
-static int probes;
+static int probes, sleeps;
+static bool recovering; /* until the seed has looked once */
+
+bool __wrap_recovery_is_pending(const struct recovery *r);
+bool __wrap_recovery_is_pending(const struct recovery *r)
+{
+	bool pending = recovering;
+
+	(void)r;
+	recovering = false;
+	return pending;
+}
+
+enum err __wrap_waker_sleep(struct waker *w, int64_t until_ms);
+enum err __wrap_waker_sleep(struct waker *w, int64_t until_ms)
+{
+	(void)w, (void)until_ms;
+	sleeps++;
+	return ERR_OK;
+}
 
 enum probe_outcome __wrap_probe_run(struct log *log, const struct greeting *g,
 				    const struct addr *to, struct waker *w,
@@ -56,6 +80,7 @@ enum probe_outcome __wrap_probe_run(struct log *log, const struct greeting *g,
 				    struct identity *found)
 {
 	(void)log, (void)g, (void)w, (void)found;
+	assert_int_equal(sleeps, row->recovers);
 	probes++;
 	(void)snprintf(limits->key, SIGN_KEY_TEXT + 1, "%s",
 		       row->members[to->port - 1].key);
@@ -122,6 +147,8 @@ TEST(a_claim_is_granted_only_without_doubt)
 				  .registry = registry_new(&limits) };
 
 		row = &rows[i];
+		recovering = row->recovers;
+		sleeps = 0;
 		s.control = row->lacks_socket ? NULL : (void *)room;
 		mutex_init(&s.mu);
 		assert_ok(names_start(&s, NULL));
