@@ -165,6 +165,8 @@ def test_a_machine_whose_name_belongs_to_another_gets_no_command(net):
     assert net.run(*site.first.prefix, SEED, "--to", "replace", "alpha", other).returncode == 0
     sentence = "the name alpha belongs to another machine; if that was replaced, run"
     assert sentence in site.run("true").expect("1 refused")["alpha"]["error"]
+    done = site.first.deploy("check")
+    assert done.returncode == 1 and sentence.encode() in done.stdout
 
 
 def limited(target, key, options=""):

@@ -1,4 +1,4 @@
-#include "peer/holder_commands.h"
+#include "peer/console_holders.h"
 
 #include "base/path.h"
 #include "io/os/files.h"
@@ -13,8 +13,7 @@
 #define PUBLIC_FILE_MAX 4096
 #define PUBLIC_KEY_SIZE 128
 
-static int console_holder(void *ctx, const struct prompt_request *q,
-			  struct buf *b)
+int console_holder(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	const struct member *me = &((const struct peer *)ctx)->run.member;
 	struct prompt_request word = prompt_word(q);
@@ -49,8 +48,7 @@ static bool read_machine_key(const char *config, char key[PUBLIC_KEY_SIZE])
 	return found;
 }
 
-static int console_vouch(void *ctx, const struct prompt_request *q,
-			 struct buf *b)
+int console_vouch(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	const struct peer *p = ctx;
 	const char *config = p->options->config_path;
@@ -67,8 +65,7 @@ static int console_vouch(void *ctx, const struct prompt_request *q,
 	return EXIT_DONE;
 }
 
-static int console_state_dir(void *ctx, const struct prompt_request *q,
-			     struct buf *b)
+int console_state_dir(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	const struct member *me = &((const struct peer *)ctx)->run.member;
 
@@ -76,21 +73,4 @@ static int console_state_dir(void *ctx, const struct prompt_request *q,
 	buf_json_after(b, "{\"path\":", me->config->peer.state_dir);
 	buf_str(b, "}\n");
 	return EXIT_DONE;
-}
-
-const struct prompt_command *
-holder_commands_after(const struct prompt_command *others)
-{
-	static const struct prompt_command own[] = {
-		{ "holder", NULL, NULL, console_holder },
-		{ "vouch", NULL, NULL, console_vouch },
-		{ "state-dir", NULL, NULL, console_state_dir },
-	};
-	static struct prompt_command all[128];
-	size_t n = 0;
-
-	for (; others[n].name != NULL; n++)
-		all[n] = others[n];
-	memcpy(all + n, own, sizeof own);
-	return all;
 }

@@ -1,0 +1,69 @@
+"""A name's posts go only to its holder, and come only from it."""
+
+from holders import (holders, reboot, refusal, reinstall, replace, start_listed, start_seeds,
+                     wait_heard)
+from machine_helpers import gather, machine, switch_off
+from net import wait_until
+from post_batches import collected
+from reserved import CONFIRM, new_office, post, wait_trouble
+
+
+def faults(host):
+    return " ".join(str(finding) for finding in host.diagnosis("names")
+                    if "wrong" in finding.values())
+
+
+def open_pair(net, **seeds):
+    """Both machines hold their names."""
+    start_seeds(net, **seeds)
+    shop, office = gather(net, machine(net, "shop"), new_office(net))
+    reboot(shop)
+    wait_until(lambda: set(holders(net)) == {"shop", "office"})
+    return shop, office
+
+
+def test_a_kept_connection_ends_when_the_name_is_given_away(net):
+    """A new collector also gets the posts that the shop has kept."""
+    shop, office = open_pair(net)
+    post(shop, "a", *CONFIRM)
+    twin = start_listed(net, new_office(net, "twin"))
+    replace(net, "office", twin.ask("to", "identity")[0]["key"])
+    wait_heard(shop, "office", twin)
+    post(shop, "b", *CONFIRM)
+    assert (collected(office), collected(twin)) == (["a"], ["a", "b"])
+    assert refusal("office") in faults(shop)
+    switch_off(net, twin)
+    post(shop, "c")
+    wait_trouble(shop, refusal("office"))
+    assert collected(office) == ["a"]
+
+
+def test_the_replacement_of_a_sender_counts_before_the_collector_renews(net):
+    shop, office = open_pair(net, period="1h")
+    office.restart()
+    wait_heard(office, "shop", shop)
+    reinstall(net, shop)
+    post(shop, "a")
+    wait_trouble(shop, "on the collector, " + refusal("shop"))
+    assert not collected(office)
+    assert shop.run("to", "check-names").returncode == 1
+    replace(net, "shop")
+    post(shop, "b", *CONFIRM)
+    assert collected(office) == ["a", "b"] and not faults(shop)
+
+
+def test_only_posts_under_the_name_of_another_take_the_new_name(net):
+    shop, office = open_pair(net)
+    wait_heard(office, "shop", shop)
+    till = start_listed(net, machine(net, "till", peer__name="shop"))
+    post(till, "misnamed")
+    wait_trouble(till, refusal("shop"))
+    switch_off(net, office)
+    post(shop, "own")
+    till.restart(peer__name="till")
+    shop.restart(peer__name="branch")
+    office.up()
+    for host in till, shop:
+        post(host, "later", *CONFIRM)
+    assert sorted(zip(collected(office, "machine"), collected(office))) == [
+        ("branch", "later"), ("shop", "own"), ("till", "later"), ("till", "misnamed")]
