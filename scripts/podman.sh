@@ -125,6 +125,11 @@ try_compose() {
 	podman-compose down
 }
 
+# A second machine, on Podman's bridge, acknowledges the writes.
+start_delta() {
+	follow "$SERVERS" 4 's/daemon/other/g; s/=alpha/=delta/; s/--network host//; s/-v sockets:[^ ]*//'
+}
+
 # The three servers are three addresses of this namespace.
 try_servers() {
 	local n
@@ -139,8 +144,7 @@ try_servers() {
 	done
 	fails 78 follow "$SERVERS" 4 's/-d .* always/--rm --timeout 60/; s/,mode=0400//'
 	follow "$SERVERS" 4
-	# A second machine, on Podman's bridge, acknowledges the writes.
-	follow "$SERVERS" 4 's/daemon/other/g; s/=alpha/=delta/; s/--network host//; s/-v sockets:[^ ]*//'
+	start_delta
 	wait_for 60 is_healthy other || peer other doctor
 	wait_for 60 is_healthy daemon || peer daemon doctor
 }
@@ -151,6 +155,22 @@ try_application() {
 	fails 69 follow "$APPLICATION" 1 's/--group-add 5345//'
 }
 
+delta_is_marked() { [[ $(peer daemon members 2>/dev/null) == *not-holder* ]]; }
+
+# The first `replace` reserves delta's name, and the second gives it to the new volume.
+try_a_new_volume() {
+	local replace
+	replace=$(grep -o 'podman exec node1 [^`]*' "$MANUAL" | sed s/NAME/delta/)
+	prints 'delta now belongs' bash -c "$replace"
+	podman stop other
+	podman rm other
+	podman volume rm other
+	start_delta
+	wait_for 60 delta_is_marked
+	prints 'delta now belongs' bash -c "$replace"
+	wait_for 120 peer daemon query ping --machine delta
+}
+
 run_containers() {
 	isolate_podman
 	trap 'podman rm --all --force >/dev/null' EXIT
@@ -158,6 +178,7 @@ run_containers() {
 	try_compose
 	try_servers
 	try_application
+	try_a_new_volume
 }
 
 main() {

@@ -18,7 +18,7 @@
 #   programs     the examples till and office as services, across restarts and an outage
 #   workers      receive --exec handles 1,000 messages across 20 stops and kills
 #   posts        a shop behind NAT posts readings and nightly backups, across reboots and a purge
-#   names        names are reserved, the collector is replaced, and a purge removes the list
+#   names        the latest release upgrades itself; then a namesake joins, and a shop gets a new disk
 #   databases    readings, metrics, MQTT and 10,000 journal entries, across outages and reboots
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   arrivals     without a login: a hook installs each upload of a file, and reloads nginx

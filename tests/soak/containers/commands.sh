@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
 # run_line SCRIPT OPTION...: prints the operator's command.
-run_line() { echo "seedpeer-deploy run ${1@Q} ${*:2} --sign .ssh/id_ed25519"; }
+run_line() { echo "${DEPLOY-seedpeer-deploy} run ${1@Q} ${*:2} --sign .ssh/id_ed25519"; }
 
 run() { as_ann "$(run_line "$@")"; }
 

@@ -5,7 +5,7 @@
 WORK=$PWD/build/systemd
 NETWORK=${NETWORK-cloud} # or lan, where ADDRESSES are on the interfaces
 declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4
-	[shop17]=192.0.2.17 [shop18]=192.0.2.18 [shop19]=192.0.2.19)
+	[office]=192.0.2.5 [shop17]=192.0.2.17 [shop18]=192.0.2.18 [shop19]=192.0.2.19)
 declare -A BRIDGES=()    # br0 unless the host is behind a router
 declare -A BASES=()      # the directory in WORK that a host is copied from, if not base
 declare -A ROOTS=()      # for an image, the option of systemd-nspawn that protects it
@@ -18,8 +18,9 @@ die() {
 	exit 1
 }
 
+# eventually COMMAND...: repeats it for 60 s, or PATIENCE.
 eventually() {
-	local deadline=$((SECONDS + 60))
+	local deadline=$((SECONDS + ${PATIENCE-60}))
 	until "$@" &>/dev/null; do
 		if [ $SECONDS -ge $deadline ]; then
 			"$@" || die "timed out: $*"
@@ -127,13 +128,19 @@ start_cloud_gateway() {
 	END
 }
 
-# create_behind_router HOST: a masquerading router takes its address, and forwards only ssh.
-create_behind_router() {
+# empty_disk_behind_router HOST: like create, for a host that has a router.
+empty_disk_behind_router() {
 	local n=${ADDRESSES[$1]##*.}
 	create "$1"
 	BRIDGES[$1]=br$n
 	sed -i "/^Gateway/d; s,^Address=.*,Address=192.168.$n.2/24\\nGateway=192.168.$n.1," \
 		"$WORK/$1/etc/systemd/network/10-host0.network"
+}
+
+# create_behind_router HOST: a masquerading router takes its address, and forwards only ssh.
+create_behind_router() {
+	local n=${ADDRESSES[$1]##*.}
+	empty_disk_behind_router "$1"
 	nsenter -t "$bridge" -n sh -ec "echo 1 >/proc/sys/net/ipv4/ip_forward
 		ip link add br$n up type bridge
 		ip address add 192.168.$n.1/24 dev br$n

@@ -38,13 +38,16 @@ has_version() {
 		done" --machine "$1" --wait 10
 }
 
+# with_old_run COMMAND...: each release commands only its own agents, so ann has unpacked the old one.
+with_old_run() { DEPLOY=old/usr/bin/seedpeer-deploy "$@"; }
+
 # cut_each_step HOST UNIT...: the upgrade passes once it has fewer steps than the cut.
 cut_each_step() {
 	local step=0
-	while eventually run "echo $((++step)) >/run/cut" --machine "$1" --wait 10 &&
+	while eventually with_old_run run "echo $((++step)) >/run/cut" --machine "$1" --wait 10 &&
 		! push upgrade.target seedpeer.deb --machine "$1" --wait 100; do
 		grep -q 'reload: signal 9.*; restored' "$WORK/said"
-		eventually has_version "$1" "$latest" deploy "${@:2}"
+		eventually with_old_run has_version "$1" "$latest" deploy "${@:2}"
 	done
 	[ $step -gt 5 ]
 	eventually run 'rm -f /run/cut' --machine "$1" --wait 10
@@ -54,7 +57,7 @@ cut_each_step() {
 
 # upgrade_while_locked: on shop18, dpkg is locked for ten seconds.
 upgrade_while_locked() {
-	run 'systemd-run sh -c "until sleep 10 | dpkg --set-selections; do :; done"
+	with_old_run run 'systemd-run sh -c "until sleep 10 | dpkg --set-selections; do :; done"
 		while dpkg --configure -a; do sleep 0.1; done' --machine shop18
 	push upgrade.target seedpeer.deb --machine shop18
 	upgrade_with seedpeer.deb
@@ -142,7 +145,9 @@ set_up_repairs() {
 	on_all 'systemctl --quiet disable --now ssh'
 	on alpha 'install -o ann seedpeer_*.deb ~ann/seedpeer.deb'
 	upgrade_with seedpeer.deb
+	as_ann 'dpkg -x seedpeer.deb old'
 	cp "$package" "$WORK/alpha/home/ann/seedpeer.deb"
+	push upgrade.target seedpeer.deb --machine alpha
 }
 
 repairs() {
