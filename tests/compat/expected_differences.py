@@ -42,6 +42,9 @@ EXPECTED = {
     # The old page lists seedpeer_post_lines_skipped_total.
     "test_metrics.py::test_every_metric_has_a_type_and_the_manual_lists_it":
         "Expect other answers to HTTP posts",
+    # Its private key is the signing key, which push now refuses before the step `prepare` can.
+    "test_examples.py::test_the_recipes_drop_a_ca_refuse_a_private_key_and_stop_a_removed_service":
+        "Replace a key or secret that you have pushed",
 }
 
 
