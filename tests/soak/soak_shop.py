@@ -15,7 +15,7 @@ import time
 
 import chain
 import pytest
-from net import wait_until
+from net import SEED, wait_until
 from routers import shops
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -84,6 +84,10 @@ class TillFaults:
         host.process.kill()
         shutil.rmtree(host.state)
         host.up()
+        if host is self.chain.head:  # its name belongs to its former identity
+            identity = host.ask("to", "identity")[0]["key"]
+            done = host.net.run(*host.prefix, SEED, "--to", "replace", "office", identity)
+            assert done.returncode == 0, done.stdout + done.stderr
 
     def cut(self):
         self.chain.network.cut([self.any_host().number])
