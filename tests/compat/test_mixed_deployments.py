@@ -48,6 +48,17 @@ def test_either_version_answers_check_but_runs_no_command_of_the_other(net, rele
     assert fleet.notes() == ""
 
 
+def test_push_misses_no_output_of_a_silent_step_on_an_old_agent(net, released):
+    fleet = Solo(net)
+    fleet.first.deploy_program = str(released / "bin/deploy")
+    fleet.restart_agent()
+    fleet.first.deploy_program = DEPLOY
+    done = fleet.first.deploy("push", fleet.target("app", check="false"), fleet.source("1"),
+                              "--sign", fleet.key)
+    assert done.returncode == 1 and b"check: status 1; restored" in done.stdout
+    assert b"cannot fetch" not in done.stderr
+
+
 def test_an_old_command_that_upgrades_the_agent_still_gets_its_result(net, released):
     fleet, hold = Solo(net), net.directory / "hold"
     fleet.first.deploy_program = str(released / "bin/deploy")
