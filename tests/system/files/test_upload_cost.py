@@ -5,6 +5,7 @@ import struct
 import time
 
 import procfs
+import pytest
 from folder_commands import CHUNK, make
 from journal_host import overwrite
 from net import wait_until
@@ -24,6 +25,7 @@ def stored(host):
     return set((host.directory / "state/files").glob("?" * 64))
 
 
+@pytest.mark.root  # to see the counters of a daemon with a key
 def test_the_scheduler_is_not_woken_for_each_part_of_a_folder(net):
     """Under a second name, the parts have new records, and are all verified."""
     host = single(net)
