@@ -49,6 +49,11 @@ readings_wait() {
 	eventually on "$1" "seedpeer-peer to posts | grep 'the name $2 $NOT_THE_HOLDER'"
 }
 
+# is_refused NAME COMMAND...: the operator learns that this name is another's.
+is_refused() {
+	! "${@:2}" && grep -q "^$1 .*refused" "$WORK/said" && grep -q "$1 $NOT_THE_HOLDER" "$WORK/said"
+}
+
 # holds_its_name HOST: every seed says so.
 holds_its_name() {
 	local key server
@@ -99,11 +104,16 @@ upgrade_without_a_step() {
 	eventually as_ann 'seedpeer-deploy check'
 }
 
-# claim_the_names: the collector claims its name at once, and a shop after a reboot.
+# claim_the_names: the collector claims its name at once, and a shop after a reboot. A daemon's
+# sandbox shows the boot ID of the real kernel, so the saved one is changed instead.
 claim_the_names() {
-	local host
+	local first_boot host key
 	holds_its_name office
+	on alpha '! seedpeer-seed --to holders shop18'
 	shut_down shop18
+	first_boot=$WORK/shop18/var/lib/seedpeer/peer-any/first-boot
+	key=$(cut -d' ' -f1 "$first_boot")
+	echo "$key $(</proc/sys/kernel/random/uuid)" >"$first_boot"
 	boot shop18
 	holds_its_name shop18
 	for host in shop17 shop18; do
@@ -121,8 +131,8 @@ join_a_namesake() {
 	eventually on alpha 'seedpeer-peer members | grep "^office .*not-holder"'
 	readings_wait shop17 office
 	readings_wait shop18 office
-	eventually fails_with "refused.*$NOT_THE_HOLDER" as_ann 'seedpeer-peer query ping --machine office'
-	eventually fails_with "^office *refused.*$NOT_THE_HOLDER" run 'touch /root/ran' --machine office
+	eventually is_refused office as_ann 'seedpeer-peer query ping --machine office'
+	eventually is_refused office run 'touch /root/ran' --machine office
 	boot office
 	readings_arrive shop17 shop18
 	on delta "test ! -s $READINGS; test ! -e /root/ran"
@@ -138,7 +148,7 @@ replace_a_disk() {
 	start_readings shop18
 	posts_more shop18
 	readings_wait shop18 shop18
-	eventually fails_with "^shop18 *refused.*$NOT_THE_HOLDER" run 'touch /root/ran' --machine shop18
+	eventually is_refused shop18 run 'touch /root/ran' --machine shop18
 	if at_the_office | grep -xFf "$WORK/shop18/root/posted"; then die 'these have not waited'; fi
 	on shop18 'test ! -e /root/ran'
 	all_applied
@@ -154,8 +164,8 @@ override_the_seeds() {
 	local list=/etc/seedpeer/reserved-names
 	eventually as_ann 'seedpeer-deploy check'
 	as_ann "$(recipe 'Overriding the seeds' security)"
-	on shop17 "seedpeer-peer doctor | grep '^ok.*reserved-names'
-		test -s $list; dpkg --purge seedpeer; test ! -e $list"
+	eventually on shop17 "seedpeer-peer doctor | grep '^ok.*reserved-names'"
+	on shop17 "test -s $list; dpkg --purge seedpeer; test ! -e $list"
 }
 
 names() {
