@@ -14,6 +14,7 @@ import subprocess
 import tempfile
 import time
 from argparse import Namespace
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
@@ -78,8 +79,8 @@ class PostedReadings(Ours):
         self.stop_daemon(FAR)
         self.network.heal()
 
-    def send_backlog(self, count: int) -> Figures:
-        records, path = list(map(reading, range(count))), self.directory / "readings"
+    def send_backlog(self, count: int, record: Callable[[int], str] = reading) -> Figures:
+        records, path = list(map(record, range(count))), self.directory / "readings"
         path.touch()
         self.queue_offline(records)
         arrived = 0
@@ -133,8 +134,8 @@ class SourcedStream(Mirror):
     def arrived(self) -> int:
         return self.api(OFFICE).request("STREAM.INFO.all")["state"]["messages"]
 
-    def send_backlog(self, count: int) -> Figures:
-        self.api(SHOP).publish(PORT, [("readings", reading(i)) for i in range(count)])
+    def send_backlog(self, count: int, record: Callable[[int], str] = reading) -> Figures:
+        self.api(SHOP).publish(PORT, [("readings", record(i)) for i in range(count)])
         leaf = self.processes.pop()
         leaf.terminate()
         leaf.wait()

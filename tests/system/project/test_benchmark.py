@@ -172,14 +172,15 @@ def test_a_posted_file_crosses_the_long_line_once(tmp_path):
 def test_the_thin_line_shows_what_compression_saves(monkeypatch, tmp_path):
     monkeypatch.setattr(bench.thin_line, "NATS_SERVER", None)
     monkeypatch.setattr(bench.thin_line, "QUICK_DIVISOR", 10)
+    monkeypatch.delitem(bench.thin_line.JOBS, "waiting posts")  # the log lines run the same code
     table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only",
                                           "thin-line", "--out", str(tmp_path)]))
     assert raw["failures"] == []
     if table[0].note:
         pytest.skip(table[0].note)
-    for job in "waiting posts", "missed messages":
-        (default,), (compressed,) = (raw["thin-line"][job][s] for s in ("default", "compressed"))
-        assert compressed["MB"] < 0.8 * default["MB"]
+    (default,), (compressed,) = (raw["thin-line"]["posted log lines"][settings]
+                                 for settings in ("default", "compressed"))
+    assert compressed["MB"] < 0.8 * default["MB"]
 
 
 def test_the_messages_of_the_lines_are_json_of_one_size():
