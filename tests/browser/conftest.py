@@ -10,6 +10,7 @@ from net import DEADLINE, wait_until
 try:
     from selenium import webdriver
     from selenium.webdriver.chrome.service import Service
+    from selenium.webdriver.common.action_chains import ActionChains
     from selenium.webdriver.common.keys import Keys
 except ImportError:
     webdriver = None
@@ -49,6 +50,22 @@ class Page:
     def press(self, *keys):
         for key in keys:
             self.driver.switch_to.active_element.send_keys(getattr(Keys, key, key))
+
+    def button(self, within, text):
+        """Waits for the button in that element whose text contains `text`, and returns it."""
+        return self.wait(f"all('{within} button').find(b => b.textContent.includes('{text}'))")
+
+    def click(self, within, text):
+        """Clicks such a button without moving the mouse."""
+        self.run("arguments[0].click()", self.button(within, text))
+
+    def rest_mouse_on(self, selector):
+        element = self.run("const [e] = all(arguments[0]); e.scrollIntoView(); return e", selector)
+        ActionChains(self.driver, duration=0).move_to_element(element).perform()
+        self.wait(f"all('{selector}')[0].matches(':hover')")
+
+    def shows(self, selector, text):
+        wait_until(lambda: text in self.text(selector), what=f"{text!r} in {selector}")
 
     def say(self, text):
         self.run("all('#text')[0].focus()")
@@ -90,6 +107,7 @@ def page(driver, mock, net):
     page = Page(driver)
     page.faults()
     yield page
+    driver.execute_cdp_cmd("Input.dispatchMouseEvent", {"type": "mouseMoved", "x": 0, "y": 0})
     driver.get("about:blank")
     assert page.faults() == []
 

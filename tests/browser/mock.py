@@ -5,6 +5,7 @@
     python3 mock.py [PEERS]     the same, for somebody who changes the page
 """
 
+import contextlib
 import json
 import random
 import sys
@@ -38,6 +39,9 @@ class MockNetwork:
         self.seeds = [{"name": f"node{i + 1}", "a": f"127.0.0.1:{5001 + i}", "up": True,
                        "rtt_us": 200} for i in range(seeds)]
         self.messages = []
+        self.says = 0  # the requests to /say that have arrived
+        self.may_publish = threading.Event()  # /say waits while this is cleared
+        self.may_publish.set()
 
     def address(self, i):
         return list(self.peers)[i]
@@ -97,8 +101,9 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
         self.send_header("Content-Security-Policy", POLICY)
-        self.end_headers()
-        self.wfile.write(body)
+        with contextlib.suppress(ConnectionError):  # the page may have given up
+            self.end_headers()
+            self.wfile.write(body)
 
     def answer_json(self, value):
         self.answer(200, "application/json", json.dumps(value).encode())
@@ -125,6 +130,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.network.says += 1
+        self.server.network.may_publish.wait()
         if self.headers["Content-Type"] != "application/octet-stream":
             self.answer(415, "text/plain", b"Send it as application/octet-stream.")
         elif len(body) > 4096:
@@ -146,6 +153,7 @@ class Mock:
         self.thread.start()
 
     def close(self):
+        self.network.may_publish.set()
         self.server.shutdown()
         self.thread.join()
         self.server.server_close()

@@ -23,10 +23,6 @@ def shell(command):
     subprocess.run(command, shell=True, check=True)
 
 
-def shows(page, selector, text):
-    wait_until(lambda: text in page.text(selector), what=f"{text!r} in {selector}")
-
-
 def put(peer, color):
     peer.say(f"put color {color}\n")
     has(peer, color)
@@ -44,7 +40,7 @@ def discovery(page, net, peers, seed):
     assert page.text(".seed .count") != f"{PEERS} {PEERS} {PEERS}"
     wait_until(lambda: all(4 <= len(links) <= 12 for links in net.wait_connected(peers).values()))
     assert seed.ends() == 0
-    shows(page, "#concerns", "Seed node1 is unreachable")
+    page.shows("#concerns", "Seed node1 is unreachable")
     net.wait_connected(peers)
 
 
@@ -53,7 +49,7 @@ def broadcast(page, net, peers):
     first = links[peers[-1].address]
     assert len(first.union(*(links[a] for a in first))) < PEERS, "two hops reach all peers"
     page.say("hello")
-    shows(page, "#sentence", f"reached {PEERS} of {PEERS} peers")
+    page.shows("#sentence", f"reached {PEERS} of {PEERS} peers")
     page.wait("['1', '2', '3'].every(n => all('.hops').some(dot => dot.textContent === n))")
     wait_until(lambda: any(peer.log_has(" duplicate ") for peer in peers))
     page.press("ESCAPE")
@@ -103,7 +99,7 @@ def partition(page, net, tab, near, far):
         page.driver.refresh()
         page.wait(split)
         page.say(f"from side {i}")
-        shows(page, "#sentence", f"“from side {i}” reached {size} of {ALL} peers")
+        page.shows("#sentence", f"“from side {i}” reached {size} of {ALL} peers")
         assert f"from side {1 - i}" not in page.text("#messages")
         put(side[-1], color)
     has(near[-1], "green")
@@ -113,10 +109,10 @@ def healed(page, tab, prompts):
     for i in (1, 0):
         tab(i)
         page.wait(count(".peer.up", ALL))
-        shows(page, "#messages", f"from side {1 - i}")
+        page.shows("#messages", f"from side {1 - i}")
         has(prompts[i], "black")
     page.run("all('#messages button').find(b => b.textContent.includes('from side 1')).click()")
-    shows(page, "#sentence", f"“from side 1” reached {ALL} of {ALL} peers")
+    page.shows("#sentence", f"“from side 1” reached {ALL} of {ALL} peers")
     assert re.search(r"hops?, [0-9.]+ m?s", page.text("#rows"))
 
 

@@ -2,8 +2,8 @@
 
 import signal
 
-from net import wait_until
-from page_helpers import count, with_page
+from net import freeze, wait_until
+from page_helpers import CATCH_TIMEOUTS, EXPIRE, count, with_page
 
 
 def test_a_daemon_that_starts_again(page, net):
@@ -28,10 +28,39 @@ def test_a_daemon_that_is_stopped_and_continued(page, net):
     net.wait_connected([peer, net.peer()])
     page.open(url)
     page.wait(count(".peer.up", 2))
-    peer.send_signal(signal.SIGSTOP)
+    page.run(CATCH_TIMEOUTS)
+    freeze(peer.pid)
+    page.say("hello")
     page.wait("all('#status')[0].textContent.startsWith('disconnected since')")
+    page.run(EXPIRE)
+    page.shows("#say-error", "The message may have been sent.")
     peer.send_signal(signal.SIGCONT)
     page.wait("all('#status')[0].textContent === 'live'")
+    assert page.text("#say-error") == ""
+
+
+def test_the_count_and_time_of_a_message_outlast_changes_of_the_network(page, net):
+    settings, url = with_page(net)
+    net.start_seeds(1)
+    peers = [net.peer(settings=settings), net.peer(), net.peer()]
+    net.wait_connected(peers)
+    page.open(url)
+    page.wait(count(".peer.up", 3))
+    page.say("hello")
+    page.shows("#sentence", "reached 3 of 3 peers in")
+    true = f"{page.text('#sentence')} 1 peer that started later fetched it."
+    net.peer()
+    page.wait(count(".peer.up", 4))
+    page.shows("#sentence", true)
+    peers[1].kill()
+    page.wait(f"{count('.peer.gone', 1)} && {count('.peer.has', 3)}")
+    assert page.text("#sentence") == true
+    assert page.text("#rows").count("(started later)") == 1
+    page.press("ESCAPE")
+    page.click("#messages", "hello")
+    # The daemon's last round may still have the dead peer.
+    page.wait(r"/reached ([23]) of \1 peers in .* 1 peer that started later/"
+              ".test(all('#sentence')[0].textContent)")
 
 
 def test_the_page_of_a_seed_only_looks(page, net):

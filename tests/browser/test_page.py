@@ -55,6 +55,26 @@ def test_names_tags_and_topics_are_shown_as_text(page, mock):
     assert page.run("return all('img').length") == 0
 
 
+@pytest.mark.parametrize("labels", [
+    {"warehouse-hamburg-gateway-01": "…hamburg…eway-01",
+     "warehouse-bremen-gateway-01": "…bremen…eway-01",
+     "warehouse-bremen-gateway-02": "warehouse-…eway-02"},
+    {"web1.hamburg.example.com": "…hamburg…ple.com", "web1.bremen.example.com": "…bremen…ple.com",
+     "web2.bremen.example.com": "web2…"},
+    {name: name for name in ("warehouse-a_b-gateway-01", "warehouse-a-b-gateway-01")},
+], ids=["middle", "domain", "whole"])
+def test_long_names_get_labels_that_differ(page, mock, labels):
+    network = mock(len(labels))
+    for peer, name in zip(network.network.peers.values(), labels):
+        peer["name"] = name
+    page.open(network.url, (390, 780))
+    page.wait(f"all('.peer').length === {len(labels)}")
+    assert page.text(".peer .name").split() == list(labels.values())
+    assert page.run("const edge = all('#picture')[0].getBoundingClientRect();"
+                    "return all('.peer .name').map(name => name.getBoundingClientRect())"
+                    ".every(box => box.left >= edge.left && box.right <= edge.right)")
+
+
 def test_a_death_is_seen_and_the_others_stay(page, mock):
     network = mock(8)
     page.open(network.url)
@@ -118,10 +138,12 @@ def test_a_daemon_that_stops_and_returns(page, mock):
     network.close()
     page.wait("/^disconnected since [0-9]+:[0-9]+$/.test(all('#status')[0].textContent)")
     page.say("lost?")
-    page.wait("all('#say-error')[0].textContent === 'The daemon is unreachable.'")
+    page.wait("all('#say-error')[0].textContent.includes('has not answered')")
     assert page.run("return all('#text')[0].value") == "lost?"
     mock(9, network.port)
     page.wait("all('#status')[0].textContent === 'live' && all('.peer').length === 9")
+    assert page.text("#say-error") == ""
+    assert page.run("return all('#text')[0].value") == "lost?"
     assert page.faults()  # the browser reports the failed requests
 
 
@@ -141,6 +163,11 @@ def test_what_to_look_at(page, mock):
     page.run("all('#concerns button').find(b => b.textContent.includes('clock')).click()")
     assert page.run("return all('.peer.marked').map(p => p.dataset.address)") == ["127.0.0.1:4003"]
     assert "4.2 s behind" in page.text("#rows")
+    assert page.text("#sentence") == ":4003 has clock skew: 4.2 s behind."
+    for problem, cause in (("unreachable", "connection refused"), ("slowly", "900 ms, while"),
+                           ("version", "0.2.0"), ("partitioned", "no link leads to the main")):
+        page.click("#concerns", problem)
+        assert f": {cause}" in page.text("#sentence")
 
 
 def test_all_can_be_done_with_keys(page, mock):

@@ -1,4 +1,4 @@
-// DOM helpers: creating elements, updating keyed lists, and formatting text.
+// DOM helpers: creating elements, updating keyed lists, keeping the focus, and formatting text.
 
 export const byId = id => document.getElementById(id);
 
@@ -52,6 +52,28 @@ export function fill(parent, items, create, update) {
 			parent.insertBefore(element, at);
 	}
 	known.set(parent, now);
+}
+
+export function isInView(element) {
+	const { top, bottom } = element.getBoundingClientRect();
+	return top >= 0 && bottom <= window.innerHeight;
+}
+
+// Inputs are left out, because focusing one opens a phone's keyboard.
+const CONTROLS = "button, .peer[tabindex='0']";
+
+const isShown = element => element.getClientRects().length > 0;
+
+// Calls `change`, which may move, hide or remove the focused element. The focus stays on it if
+// possible, and otherwise goes to a control in the same part of the page, or to the first of all.
+export function keepFocus(change) {
+	const focused = document.activeElement;
+	const part = focused.closest("figure, section");
+	change();
+	if (!part || (focused === document.activeElement && isShown(focused)))
+		return;
+	[focused, ...part.querySelectorAll(CONTROLS), ...document.querySelectorAll(CONTROLS)]
+		.find(isShown)?.focus({ preventScroll: true });
 }
 
 // Control characters and bidirectional overrides are shown as escapes. Marks that a language needs

@@ -1,6 +1,7 @@
 // Shortens the labels of peers, and places those of a crowded picture without overlaps.
 
 const LENGTH_MAX = 18;
+const TAIL = 7; // how many characters of the end stay
 // An estimate in pixels, because measuring the text would force a layout in each frame.
 const CHARACTER_WIDTH = 7.2;
 const HEIGHT = 13;
@@ -8,14 +9,38 @@ const PEERS_MAX = 120;
 
 // Shortens a long name by dropping its domain, and then its middle. The end stays, because host
 // names often differ only there.
-export function abbreviate(text) {
+function withoutMiddle(text) {
 	const host = text.length > LENGTH_MAX ? text.replace(/(\.[a-z][\w-]*){2,}$/i, "…") : text;
 	const characters = [...host];
 	return characters.length <= LENGTH_MAX ? host :
-		[...characters.slice(0, LENGTH_MAX - 8), "…", ...characters.slice(-7)].join("");
+		[...characters.slice(0, LENGTH_MAX - TAIL - 1), "…", ...characters.slice(-TAIL)].join("");
 }
 
-const halfWidth = text => text.length * CHARACTER_WIDTH / 2;
+// Shortens a name to its first word that is not the same in all of `alike`, and its end.
+function byDifference(text, alike) {
+	const words = name => name.split(/[-_. ]/);
+	const word = words(text).find((one, i) => alike.some(other => words(other)[i] !== one));
+	const tail = [...text].slice(-TAIL).join("");
+	const label = text.startsWith(word) ? `${word}…${tail}` : `…${word}…${tail}`;
+	return word && label.length < text.length ? label : text;
+}
+
+// Returns a Map from each of the distinct `texts` to a label that no other has. Those whose labels
+// coincide get the next way of shortening, and finally stay whole.
+export function abbreviate(texts) {
+	const labels = new Map(texts.map(text => [text, withoutMiddle(text)]));
+	for (const shorten of [byDifference, text => text]) {
+		const owners = new Map([...labels.values()].map(label => [label, []]));
+		for (const [text, label] of labels)
+			owners.get(label).push(text);
+		for (const alike of [...owners.values()].filter(({ length }) => length > 1))
+			alike.forEach(text => labels.set(text, shorten(text, alike)));
+	}
+	return labels;
+}
+
+// An ellipsis is about as wide as two characters.
+const halfWidth = text => text.replace(/…/g, "..").length * CHARACTER_WIDTH / 2;
 
 // The horizontal offset that keeps a label centered at x inside the picture.
 export const inset = (text, x, width) =>

@@ -4,8 +4,8 @@
 import { fill, makeSvg, plural, set, setText } from "./dom.js";
 import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
-import { faultLabel, isAway, linkKind, placeText, problemsOf, shortName,
-	STATES } from "./network.js";
+import { isAway, linkKind, placeText, shortName, STATES } from "./network.js";
+import { faultLabel, problemsOf } from "./problems.js";
 
 // The duration of one hop in the animation of a trace. A real hop takes far less.
 const HOP_MS = 380;
@@ -113,8 +113,8 @@ function createPeer(picture, { key }) {
 
 const isFailing = peer => faultLabel(peer) !== "";
 
-const labelText = (network, peer) =>
-	abbreviate(shortName(network, peer.a)) +
+const labelText = ({ view, names }, peer) =>
+	names.get(shortName(view.network, peer.a)) +
 	(isAway(peer) ? ` ${STATES[peer.state]}` : isFailing(peer) ? ` ${faultLabel(peer)}` : "");
 
 function describe(peer, arrival) {
@@ -129,7 +129,7 @@ function drawPeer(picture, element, peer, hops) {
 	const arrival = arrivals.get(peer.a);
 	const { x, y } = picture.at.get(peer.a);
 	const radius = picture.radius;
-	const has = arrival && arrival.hops <= hops;
+	const has = arrival && arrival.hops <= hops && !isAway(peer);
 	const above = picture.at.size <= FEW && y < picture.center.y - 1;
 	const classes = ["peer", peer.state, has && "has", arrival && arrival.hops === 0 && "origin",
 		peer.a === network.via && "via", peer.a === chosen && "chosen",
@@ -142,7 +142,7 @@ function drawPeer(picture, element, peer, hops) {
 	set(area, { r: radius + 5 });
 	set(dot, { r: radius, "stroke-width": Math.min(2.5, radius / 4) });
 	setText(number, radius < 8 ? "" : has ? String(arrival.hops) : isFailing(peer) ? "!" : "");
-	const label = labelText(network, peer);
+	const label = labelText(picture, peer);
 	set(name, picture.labels.get(peer.a) ||
 		{ x: inset(label, x, picture.width), y: above ? -radius - 8 : radius + 17 });
 	setText(name, label);
@@ -157,14 +157,14 @@ function createSeed(picture, { key }) {
 	return seed;
 }
 
-function drawSeeds(picture, { network, chosen }) {
+function drawSeeds(picture, { network, chosen, concern }) {
 	const step = Math.min(120, picture.width / (network.seeds.length + 1));
 	const peer = network.peers.get(chosen);
 	const lists = new Set(peer ? peer.seeds : []);
 	const seeds = network.seeds.map((seed, i) => ({ ...seed, key: seed.a, i }));
 	fill(picture.seeds, seeds, seed => createSeed(picture, seed), (element, seed) => {
 		const x = picture.width / 2 + (seed.i - (seeds.length - 1) / 2) * step;
-		const isChosen = seed.a === chosen || lists.has(seed.i);
+		const isChosen = seed.a === (chosen || concern?.key) || lists.has(seed.i);
 		set(element, { transform: `translate(${x} 30)`,
 			class: `seed ${seed.up ? "up" : "silent"}${isChosen ? " chosen" : ""}`,
 			"aria-label": `Seed ${seed.name} ` +
@@ -190,7 +190,7 @@ function paint(picture) {
 	picture.frame = moving || hops < last ? requestAnimationFrame(() => paint(picture)) : 0;
 }
 
-// Redraws the picture for `view`, which is { network, trace: { arrivals, began }, chosen, marked }.
+// Redraws the picture for `view`, which is { network, trace, concern, chosen, marked }.
 export function draw(picture, view) {
 	const { network, trace } = view;
 	const addresses = [...network.peers.keys()];
@@ -206,10 +206,11 @@ export function draw(picture, view) {
 		picture.moved = performance.now();
 	}
 	picture.targets = next;
+	picture.names = abbreviate(addresses.map(a => shortName(network, a)));
 	picture.labels = placeLabels(picture, [...network.peers.values()]
 		.filter(peer => peer.name && addresses.length > FEW)
 		.sort((a, b) => isFailing(b) - isFailing(a))
-		.map(peer => [peer.a, labelText(network, peer)]));
+		.map(peer => [peer.a, labelText(picture, peer)]));
 	for (const a of [...picture.at.keys()].filter(address => !next.has(address)))
 		picture.at.delete(a);
 	picture.svg.classList.toggle("traced", Boolean(trace));

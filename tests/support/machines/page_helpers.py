@@ -13,6 +13,14 @@ def count(selector, n):
     return f"all('{selector}').length === {n}"
 
 
+# After CATCH_TIMEOUTS, the page's requests time out only when EXPIRE is run.
+CATCH_TIMEOUTS = """
+const later = setTimeout;
+window.bells = [];
+window.setTimeout = (bell, ms) => ms < 10000 ? later(bell, ms) : void bells.push(bell);
+"""
+EXPIRE = "bells.splice(0).forEach(bell => bell())"
+
 # The least contrast between any visible text and what is behind it.
 CONTRAST = """
 const light = color => {

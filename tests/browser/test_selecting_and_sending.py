@@ -1,0 +1,138 @@
+"""The page under a user's hands: the mouse, the focus, the selection and a slow send."""
+
+import pytest
+from net import wait_until
+from page_helpers import CATCH_TIMEOUTS, EXPIRE, count
+
+PHONE = (390, 780)
+FIELD = "all('#text')[0].value"
+FOCUS = "document.activeElement"
+# Whether all text of an element is on the screen, and not clipped, covered or scrolled away.
+READABLE = """
+const [element] = all(arguments[0]);
+const { top, bottom, left } = element.getBoundingClientRect();
+return element.scrollHeight <= element.clientHeight + 1 &&
+    [top + 2, bottom - 2].every(y => document.elementFromPoint(left + 5, y) === element);
+"""
+
+
+def opened(page, mock, peers=4, **how):
+    server = mock(peers)
+    page.open(server.url, **how)
+    page.wait(count(".peer.up", peers))
+    return server.network
+
+
+def test_under_the_mouse_only_the_order_of_rows_waits(page, mock):
+    network = opened(page, mock)
+    first, second, _, _ = network.peers.values()
+    page.rest_mouse_on("#rows")
+    first["name"] = "zulu"
+    second.update(up=False, why="refused")
+    network.peers["127.0.0.1:4000"] = {**first, "name": "0"}
+    page.shows("#rows", "unreachable (connection refused)")
+    page.wait(count("#rows tr", 5))
+    others = "127.0.0.1:4002 127.0.0.1:4003 127.0.0.1:4004"
+    assert page.text("#rows th") == f"zulu {others} 0"
+    page.rest_mouse_on("h1")
+    page.shows("#rows th", f"0 {others} zulu")
+
+
+def test_under_the_mouse_new_messages_are_counted(page, mock):
+    network = opened(page, mock)
+    network.say("first")
+    page.shows("#messages", "first")
+    page.rest_mouse_on("#messages")
+    network.say("second")
+    page.shows("#talk h2", "1 new")
+    assert page.text("#messages bdi") == "first"
+    page.rest_mouse_on("h1")
+    page.shows("#messages bdi", "second first")
+    assert "new" not in page.text("#talk h2")
+
+
+def test_a_message_and_a_problem_replace_each_other(page, mock):
+    network = opened(page, mock)
+    network.peers[network.address(1)]["low_disk"] = True
+    page.click("#concerns", "low on disk")
+    page.say("hello")
+    page.shows("#sentence", "“hello” reached 4 of 4 peers")
+    assert page.run(f"return {count('#rows tr', 4)} && {count('.marked', 0)}")
+    page.click("#rows", ":4003")
+    page.click("#concerns", "low on disk")
+    assert page.text("#sentence").startswith(":4002 is low on disk space")
+    assert page.run(f"return {count('.has, .peer.chosen', 0)}")
+
+
+def test_what_is_typed_during_a_slow_send_stays(page, mock):
+    network = opened(page, mock)
+    network.may_publish.clear()
+    page.say("first")
+    page.press("second", "ENTER")
+    network.may_publish.set()
+    page.shows("#sentence", "“first” reached")
+    assert page.run(f"return {FIELD}") == "second"
+    assert len(network.messages) == 1
+
+
+def test_an_unanswered_message_is_kept_until_it_appears(page, mock):
+    network = opened(page, mock)
+    network.say("again")  # an earlier message with that text proves nothing
+    page.shows("#messages", "again")
+    page.run(CATCH_TIMEOUTS)
+    network.may_publish.clear()
+    page.say("again")
+    page.press("next")
+    wait_until(lambda: network.says == 1)
+    page.run(EXPIRE)
+    network.say("other")
+    page.shows("#messages", "other")
+    assert page.run(f"return {FIELD}") == "again next"
+    network.may_publish.set()
+    page.wait(f"{FIELD} === 'next'")
+    assert page.text("#say-error") == ""
+
+
+@pytest.mark.parametrize("size, selector", [((1280, 860), "[aria-pressed=true] bdi"),
+                                            (PHONE, "#whole")], ids=["desktop", "phone"])
+def test_a_selected_message_is_shown_whole(page, mock, size, selector):
+    network = opened(page, mock, size=size)
+    for text in "long " * 59 + "end.", "a", "b", "c", "d":
+        network.say(text)
+    page.wait(count("#messages li", 5))
+    page.button("#messages", "long").click()
+    assert page.text(selector).endswith("long end.")
+    assert page.run(READABLE, selector)
+
+
+def test_on_a_phone_the_details_of_a_selection_come_into_view(page, mock):
+    network = opened(page, mock, 8, size=PHONE)
+    network.peers[network.address(7)].update(full_disk=True, failing_queues=[
+        {"name": name, "machine": "office", "cause": "refused"} for name in ("sales", "readings")])
+    page.shows("#concerns", "full disk")
+    for within, text in ("#rows", ":4008"), ("#concerns", "stuck posts"):
+        button = page.button(within, text)
+        page.run("arguments[0].scrollIntoView({ block: 'center' })", button)
+        button.click()
+        assert "readings for office" in page.text("#sentence")
+        assert page.run(READABLE, "#sentence")
+
+
+def test_the_focus_stays_nearby(page, mock):
+    network = opened(page, mock)
+    page.run("all('#text')[0].focus()")
+    network.may_publish.clear()
+    page.press("hello", "TAB", "ENTER")
+    page.run("return new Promise(done => requestAnimationFrame(() => setTimeout(done)))")
+    network.may_publish.set()
+    page.shows("#sentence", "reached")
+    assert page.run(f"return {FOCUS}.id") == "send"
+
+    page.run("all('#back')[0].focus()")
+    page.press("ENTER")
+    assert page.run(f"return {FOCUS}.matches('.peer')")
+
+    page.run("arguments[0].focus()", page.button("#rows", ":4004"))
+    network.peers[network.address(3)]["name"] = "0"  # moves its row to the top
+    page.wait("all('#rows th')[0].textContent === '0'")
+    assert page.run(f"return {FOCUS}.matches('#rows tr:first-child button')")
