@@ -83,6 +83,10 @@ void __wrap_call_query_on_connection(const struct caller *c,
 	    r->outcome == OUTCOME_UNSUPPORTED ||
 	    (r->outcome == OUTCOME_REFUSED && r->claim == NAME_UNPROVEN))
 		INVARIANT(!k->usable);
+	if (k->is_stream)
+		INVARIANT(c->request->stream != NULL &&
+			  r->claim != NAME_UNPROVEN &&
+			  !k->talk.relay_is_scarce);
 	/* Only `expired` permits repeating a query that was sent. */
 	INVARIANT(k->declined == (r->outcome == OUTCOME_EXPIRED));
 	if (r->outcome == OUTCOME_EXPIRED || r->output.len > QUERY_DATA_MAX / 2)

@@ -5,6 +5,7 @@
 #include "io/os/clock.h"
 
 #include <poll.h>
+#include <string.h>
 
 /* How soon a stop or a reload is noticed; not tuned. */
 #define CHECK_MS 500
@@ -85,10 +86,22 @@ static const char *seal(struct pump *p, struct chunk c)
 
 static size_t allowance(const struct pump *p)
 {
+	const struct counters *c = &p->carrier->me->counters;
+
 	if (p->unsent.iov_len > 0)
 		return 0;
 	return duplex_allowance(&p->duplex, clock_ms(),
-				p->carrier->me->counters.streams);
+				c->streams_in + c->streams_out);
+}
+
+static bool is_unlisted(const struct carrier *c)
+{
+	const struct config_query *now;
+
+	if (c->entry == NULL)
+		return false;
+	now = config_query_find(c->me->config, c->entry->name);
+	return now == NULL || strcmp(now->command, c->entry->command) != 0;
 }
 
 /* Puts the next chunk into p->unsent, if there is one. */
@@ -149,7 +162,7 @@ static const char *await(struct pump *p)
 		return local_failure(p);
 	if (o->is_ending(o->ctx))
 		return "the daemon is stopping";
-	return c->objection != NULL ? c->objection(c->ctx) : NULL;
+	return is_unlisted(c) ? "its entry was removed or changed" : NULL;
 }
 
 static const char *pump_until_end(struct pump *p)
@@ -178,9 +191,7 @@ const char *carrier_run(const struct carrier *c)
 	duplex_init(&p.duplex, began_ms);
 	/* The pings replace TCP's probes, which would double the idle cost. */
 	sock_keep_alive(c->talk->fd, 1, DUPLEX_SILENT_MS / 1000);
-	counters->streams++;
 	cut = pump_until_end(&p);
-	counters->streams--;
 	if (cut != NULL)
 		counters->streams_cut++;
 	else

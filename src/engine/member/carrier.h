@@ -12,7 +12,8 @@
  * Any failure cuts the stream for good. Both ends then close their sockets, and
  * data that was under way is lost. No lock is needed.
  *
- * Tests: tests/unit/core/query/test_duplex.c, tests/system/queries/test_connect.py.
+ * Tests: tests/unit/core/query/test_duplex.c,
+ * tests/system/queries/test_connect.py.
  */
 #ifndef MEMBER_CARRIER_H
 #define MEMBER_CARRIER_H
@@ -29,16 +30,16 @@ struct carrier {
 	 * counts only after a byte there, because a killed command ends its
 	 * input too. */
 	int witness;
-	/* Returns why the stream must be cut now, or NULL. May be NULL. */
-	const char *(*objection)(const void *ctx);
-	const void *ctx;
+	/* A copy of the service's entry in [queries], or NULL at the caller. */
+	const struct config_query *entry;
 	/* The other daemon, and the stream's description, for the log. */
 	const struct addr *remote;
 	const char *label;
 };
 
 /* Blocks until both directions have ended and arrived, and returns NULL. Or
- * returns why the stream was cut. Counts and logs both outcomes. */
+ * returns why the stream was cut. Counts and logs both outcomes. The stream
+ * must already be in the counter streams_in or streams_out. */
 const char *carrier_run(const struct carrier *c);
 
 #endif

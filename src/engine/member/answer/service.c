@@ -14,20 +14,6 @@
 #define STREAMS_MAX 16 /* each may hold a window of data */
 #define STEP_MS 5000   /* as for the Answer to a query */
 
-static atomic_uint stream_count; /* a process has only one daemon */
-
-static const char *check_still_listed(const void *execution)
-{
-	const struct execution *x = execution;
-	struct execution now = { .me = x->me };
-
-	return query_find_handler(&now, x->name) &&
-			       strcmp(now.command.argv[0],
-				      x->command.argv[0]) == 0
-		       ? NULL
-		       : "its entry of [queries] was removed or changed";
-}
-
 static enum err dial_service(const char *place, int *fd)
 {
 	struct addr to;
@@ -43,16 +29,22 @@ static enum err dial_service(const char *place, int *fd)
 	return sock_connect(*fd, &to, clock_ms() + STEP_MS);
 }
 
+/* Copies the entry, because a reload may replace the configuration. */
 static enum answer_verdict open_service(struct execution *x, bool has_room,
-					int *fd)
+					struct config_query *entry, int *fd)
 {
+	const struct config_query *found =
+		config_query_find(x->me->config, x->query->connect);
 	enum answer_verdict verdict = query_admit(x);
 	const char *place;
 	enum err e;
 
 	if (verdict != ANSWER_OK)
 		return verdict;
-	if (!query_find_handler(x, x->query->connect) ||
+	if (found == NULL)
+		return ANSWER_NO_HANDLER;
+	*entry = *found;
+	if (command_split(entry->command, &x->command) != ERR_OK ||
 	    (place = config_query_service(&x->command)) == NULL)
 		return ANSWER_NO_HANDLER;
 	/* Without a key, any local user could be calling. */
@@ -93,19 +85,14 @@ void service_serve(struct member *me, struct talk *t, struct conn *conn,
 	struct execution x = { me, q, t, .conn = conn };
 	struct message m = { .type = MSG_ANSWER };
 	struct buf caller = { 0 }, errors = { 0 }, label = { 0 };
-	struct carrier c = { me,
-			     t,
-			     .local = -1,
-			     .witness = -1,
-			     check_still_listed,
-			     &x,
-			     &conn->remote };
+	struct config_query entry;
+	struct carrier c = { me, t, -1, -1, &entry, .remote = &conn->remote };
 	bool is_open, is_whole = false;
 
 	if (invited_ms != 0)
 		x.deadline_ms = invited_ms + (int64_t)q->within_ms;
-	m.answer.verdict =
-		open_service(&x, stream_count++ < STREAMS_MAX, &c.local);
+	m.answer.verdict = open_service(
+		&x, me->counters.streams_in++ < STREAMS_MAX, &entry, &c.local);
 	m.answer.errors = query_encode(&x.end.errors, &errors);
 	is_open = m.answer.verdict == ANSWER_OK;
 	describe_caller(&x, &caller);
@@ -117,7 +104,7 @@ void service_serve(struct member *me, struct talk *t, struct conn *conn,
 	if (talk_send(t, &m, clock_ms() + STEP_MS) == ERR_OK && is_open)
 		is_whole = carrier_run(&c) == NULL;
 	sock_close(c.local);
-	stream_count--;
+	me->counters.streams_in--;
 	if (is_whole) /* a reset could destroy the last chunk */
 		sock_linger(t->fd, clock_ms() + STEP_MS);
 	buf_free(&label);
