@@ -21,7 +21,7 @@ KEPT_SECONDS = 75  # for which a queue of posts keeps an idle connection
 AT_REST = {
     **dict.fromkeys("unacknowledged posts_waiting post_queues_failing files_missing values_waiting "
                     "values_failed values_full unknown_values machines_absent failing_queries "
-                    "failing_message_hook member_hook_failed open_queries open_requests "
+                    "failing_message_hook member_hook_failed open_queries open_requests streams "
                     "stalled_journal stalled_values_file clock_ahead_ms "
                     "clock_behind_ms".split(), 0),
     "journal_up": 1, "values_file_up": 1, "values_complete": 1}

@@ -1,0 +1,323 @@
+"""`connect` joins stdin and stdout to a service that another machine lists."""
+
+import json
+import os
+import pty
+import random
+import signal
+import socket
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import client
+import noise
+import pytest
+import relayed
+from holders import identity_of, start_listed, start_seeds, wait_heard
+from keyless_user import user_without_the_key
+from local_host import connect
+from machine_helpers import gather, machine, switch_off, verdicts
+from net import wait_until
+from services import Service, end_stream, open_stream, read_all, refusal_of, start_stream, words
+
+# Several windows of 1 MiB.
+BULK = random.Random(1).randbytes(3 << 20)
+
+
+@pytest.fixture
+def service():
+    with Service() as listening:
+        yield listening
+
+
+def start_pair(net, service, **shop):
+    start_seeds(net)
+    return gather(net, machine(net, "office"),
+                  machine(net, "shop", queries__tty=service.entry, **shop))
+
+
+def ask_for_stream(caller, chunks=b""):
+    """Plays a daemon without an identity, and returns the verdict."""
+    caller.send_bytes(client.frame({"type": "Liveliness", "nonce": 1, "queries": True}))
+    assert caller.recv().type == "Liveliness Reply"
+    query = {"type": "Query", "name": "-", "within_ms": 60000, "connect": "tty"}
+    caller.send_bytes(client.frame(query) + chunks)
+    return caller.recv()["verdict"]
+
+
+@pytest.mark.sanitize
+def test_each_direction_ends_by_itself_and_both_ends_keep_count(net, service):
+    office, shop = start_pair(net, service)
+    (net.directory / "bulk").write_bytes(BULK)
+    with open(net.directory / "bulk", "rb") as bulk:
+        command = start_stream(office, stdin=bulk)
+    with service.accept() as sock:
+        assert read_all(sock) == BULK
+        shop.wait_status(streams=1, streams_ended=0)
+        sock.sendall(BULK[1:])
+    assert (command.wait(), command.err()) == (0, "") and command.out() == BULK[1:]
+    office.process.wait_log(rf"tty at shop for \S+; {len(BULK) - 1} bytes in, {len(BULK)} out, "
+                            r"\d+ s; ended")
+    shop.process.wait_log(rf"tty: .*machine office unverified; {len(BULK)} bytes in, .*; ended")
+    assert f"tty: ok, identity {identity_of(office)}, machine office" in shop.process.log_text()
+
+    command, sock = open_stream(office, service)
+    sock.shutdown(socket.SHUT_WR)
+    wait_until(lambda: not os.path.exists(f"/proc/{command.pid}/fd/1"))
+    command.say(b"late")
+    assert sock.recv(9) == b"late"
+    end_stream(command, sock)
+    for host in office, shop:
+        host.wait_status(streams=0, streams_ended=2, streams_cut=0, queries=0)
+
+
+def test_the_log_vouches_for_a_caller_that_holds_its_name(net, service):
+    start_seeds(net)
+    office, shop = gather(net, machine(net, "office", **{"queries__post/x": "true"}),
+                          machine(net, "shop", queries__tty=service.entry))
+    wait_heard(shop, "office", office)
+    end_stream(*open_stream(office, service))
+    shop.process.wait_log("tty: ok, .*, machine office$")
+
+
+def change_key(net, *hosts):
+    net.set_key(noise.make_key())
+    for host in hosts:
+        host.process.send_signal(signal.SIGHUP)
+
+
+CUTS = {
+    "shop killed": lambda net, office, shop: shop.process.kill(),
+    "shop stopped": lambda net, office, shop: shop.down(),
+    "office killed": lambda net, office, shop: office.process.kill(),
+    "office stopped": lambda net, office, shop: office.down(),
+    "entry removed": lambda net, office, shop: shop.reload(queries__tty=""),
+    "entry changed": lambda net, office, shop: shop.reload(queries__tty="connect:/other"),
+    "key removed": lambda net, office, shop: change_key(net, shop),
+}
+
+
+@pytest.mark.parametrize("cut", [
+    pytest.param(name, marks=[pytest.mark.sanitize] * ("stopped" in name or "removed" in name))
+    for name in CUTS])
+def test_a_cut_stream_never_looks_whole(net, service, cut):
+    office, shop = start_pair(net, service)
+    command, sock = open_stream(office, service)
+    CUTS[cut](net, office, shop)
+    assert command.wait() == 69 and "the stream was cut: " in command.err()
+    with pytest.raises(ConnectionResetError):
+        read_all(sock)
+
+
+@pytest.mark.sanitize
+def test_a_failure_at_either_local_end_is_a_cut(net, service):
+    office, shop = start_pair(net, service)
+    command, sock = open_stream(office, service)
+    command.kill()
+    with pytest.raises(ConnectionResetError):
+        read_all(sock)
+    office.process.wait_log("; cut: the command has ended")
+
+    unreadable = os.open(net.directory, os.O_RDONLY)
+    command = start_stream(office, stdin=unreadable)
+    os.close(unreadable)
+    with pytest.raises(ConnectionResetError):
+        read_all(service.accept())
+    assert command.wait() == 1 and "cannot read stdin" in command.err()
+
+    with open("/dev/full", "wb") as full:
+        command = start_stream(office, stdout=full)
+    service.accept().sendall(b"!")
+    assert command.wait() == 74
+
+    command, sock = open_stream(office, service)
+    command.say(b"unread")
+    command.popen.stdin.close()
+    assert sock.recv(1, socket.MSG_PEEK)
+    sock.close()
+    assert command.wait() == 69
+    shop.process.wait_log("; cut: the service has closed early")
+    shop.wait_status(streams=0, streams_cut=4, streams_ended=0)
+
+
+def test_input_counts_as_ended_only_on_the_word_of_the_command(net, service):
+    office, _ = start_pair(net, service)
+    with connect(office.socket.with_name(f"peer-{office.port}.sock")) as control:
+        request = f"relay connect\ntty\nshop\n{1 << 50}\nme"
+        control.sendall(json.dumps({"command": request}).encode() + b"\n")
+        _, (passed,), _, _ = socket.recv_fds(control, 1, 1)
+        os.close(passed)
+        assert json.loads(read_all(control).splitlines()[0])["status"] == 69
+    with pytest.raises(ConnectionResetError):
+        read_all(service.accept())
+
+
+@pytest.mark.sanitize
+def test_a_chunk_that_is_not_understood_is_a_cut(net, service):
+    _, shop = start_pair(net, service)
+    with client.Conn(shop.listen) as caller:
+        assert ask_for_stream(caller, b"\0\0\0\2hi") == "ok"
+        sock = service.accept()
+        assert sock.recv(9) == b"hi"
+        caller.send_bytes(b"\4\0\0\0")
+        with pytest.raises(ConnectionResetError):
+            read_all(sock)
+    shop.process.wait_log("tty: identity none; 2 bytes in, .*; cut: the other end broke")
+
+
+def test_a_stream_survives_a_reload_and_the_hang_up_of_a_logout(net, service):
+    office, shop = start_pair(net, service)
+    command, sock = open_stream(office, service)
+    shop.reload(queries__date="date")
+    sock.sendall(b"!")
+    wait_until(lambda: command.out() == b"!!")
+    command.popen.stdin.close()
+    assert read_all(sock) == b""
+    command.send_signal(signal.SIGHUP)
+    sock.close()
+    assert command.wait() == 0
+
+    command, sock = open_stream(office, service)
+    command.send_signal(signal.SIGHUP)
+    assert command.wait() == -signal.SIGALRM
+
+
+def test_the_end_of_the_output_reaches_a_terminal_and_a_socket(net):
+    with tempfile.TemporaryDirectory(dir="/tmp") as short, \
+            Service(socket.create_server(f"{short}/tty", family=socket.AF_UNIX)) as service:
+        office, _ = start_pair(net, service)
+        keyboard, terminal = pty.openpty()
+        command = start_stream(office, stdin=terminal)
+        service.accept().shutdown(socket.SHUT_WR)
+        assert command.wait() == 0
+        os.close(keyboard)
+        os.close(terminal)
+
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            ours.settimeout(service.listener.gettimeout())
+            # As with the journal, the caller still needs a socket that is only stdout.
+            command = start_stream(office, stdout=theirs)
+            end_stream(command, service.accept())
+            theirs.sendall(b"mine ")
+            command = start_stream(office, stdin=theirs, stdout=theirs)
+            with service.accept() as sock:
+                sock.sendall(b"yours")
+            assert read_all(ours) == b"mine yours"
+            ours.shutdown(socket.SHUT_WR)
+            assert command.wait() == 0
+
+
+@pytest.mark.sanitize
+def test_only_a_listed_service_is_reached(net, service):
+    office, shop = start_pair(net, service, queries__restart="touch ran",
+                              queries__dead="connect:/nothing/here")
+    for name, reason in [("other", "no-handler"), ("restart", "no-handler"),
+                         ("ping", "no-handler"), ("dead", "no program is listening")]:
+        assert reason in refusal_of(office.run(*words(name)))
+    assert "no-handler" in refusal_of(office.run(*words(machine="office")))
+    assert "shop9" in refusal_of(office.run(*words(machine="shop9")))
+    done = office.run("query", "tty", "--machine=shop", "--json", "--wait=60")
+    assert verdicts(done) == (1, ["shop no-handler"])
+    assert not service.was_called() and not (shop.directory / "ran").exists()
+    shop.wait_status(failing_queries=0, streams_cut=0)
+    assert shop.run("check").stderr == b""
+    for setting in ["x=connect:192.0.2.1:22", "x=connect:localhost:22", "x=connect:22",
+                    "x=connect:/a b", "x=connect:", "post/x=connect:/a"]:
+        done = shop.run("check", "--set", f"queries.{setting}")
+        assert done.returncode != 0 and b"connect:" in done.stderr, setting
+    for line in "connect tty", "connect --machine a", "connect tty --machine a,b", \
+            "connect a/b --machine a":
+        assert office.run(*line.split()).returncode == 2, line
+
+
+def test_require_signed_refuses_a_caller_without_an_identity(net, service):
+    _, shop = start_pair(net, service)
+    shop.restart(security__sign="yes", security__require_signed="yes")
+    with client.Conn(shop.listen) as caller:
+        assert ask_for_stream(caller) == "refused"
+    assert not service.was_called()
+
+
+def test_a_service_needs_a_network_key_or_insecure(net, service):
+    net.start_seeds(1)
+    office, shop = gather(net, machine(net, "office"),
+                          machine(net, "shop", queries__tty=service.entry))
+    assert "needs a network key" in refusal_of(office.run(*words()))
+    assert not service.was_called()
+    shop.restart(security__insecure="yes")
+    wait_until(lambda: office.run("query", "ping", "--machine=shop").returncode == 0)
+    end_stream(*open_stream(office, service))
+
+
+@pytest.mark.root
+def test_a_user_of_the_group_needs_the_right_to_query(net, service):
+    with user_without_the_key(net) as run_as_user, ThreadPoolExecutor(1) as pool:
+        net.seed(0)
+        run = net.common["control.directory"]
+        shop = machine(net, "shop", queries__tty=service.entry, control__directory=run)
+        shop.socket = Path(run, shop.socket.name)
+        gather(net, shop)
+        done = pool.submit(run_as_user, shop, *words(), input=b"hi")
+        with service.accept() as sock:
+            assert read_all(sock) == b"hi"
+        assert done.result().returncode == 0
+        shop.process.wait_log("tty at shop for nobody unverified; ")
+        shop.restart(control__queries="user")
+        assert "queries = group" in refusal_of(run_as_user(shop, *words()))
+
+
+@pytest.mark.sanitize
+def test_a_namesake_is_never_reached(net, service):
+    office, shop = start_pair(net, service, **{"queries__post/x": "true"})
+    wait_heard(office, "shop", shop)
+    with Service() as other:
+        start_listed(net, machine(net, "twin", peer__name="shop", queries__tty=other.entry))
+        end_stream(*open_stream(office, service))
+        switch_off(net, shop)
+        assert "replace shop" in refusal_of(office.run(*words(), input=b"secret"))
+        assert not other.was_called()
+
+
+@pytest.mark.sanitize
+def test_two_daemons_with_an_open_name_get_no_input(net, service):
+    office, shop = start_pair(net, service)
+    start_listed(net, machine(net, "twin", peer__name="shop", queries__tty=service.entry))
+    wait_until(lambda: len(verdicts(office.run("query", "ping", "--machine=shop",
+                                               "--json"))[1]) == 2)
+    assert "several daemons" in refusal_of(office.run(*words(), input=b"secret"))
+    for _ in range(2):
+        with pytest.raises(ConnectionResetError):
+            service.accept().recv(1)
+    shop.wait_status(streams=0)
+
+
+def test_the_17th_stream_is_busy_but_queries_go_on(net, service):
+    office, shop = start_pair(net, service, queries__date="date")
+    streams = [open_stream(office, service) for _ in range(16)]
+    assert "busy" in refusal_of(office.run(*words()))
+    assert office.run("query", "date", "--machine=shop", "--wait=60").returncode == 0
+    end_stream(*streams.pop())
+    shop.wait_status(streams=15)
+    for stream in *streams, open_stream(office, service):
+        end_stream(*stream)
+
+
+@pytest.mark.sanitize
+def test_a_small_relay_keeps_room_for_queries_and_its_end_is_a_cut(net, service):
+    """The relay allows 8 calls, and a quarter of them may be streams."""
+    seed, = relayed.start_seeds(net, seed__max_relayed=1)
+    office, = gather(net, machine(net, "office"))
+    machine(net, "shop", queries__tty=service.entry, store__use_relay="yes").up()
+    wait_until(lambda: office.run("query", "ping", "--machine=shop").returncode == 0)
+    wait_until(lambda: seed.status()["relay_splices"] == 0)
+    streams = [open_stream(office, service) for _ in range(2)]
+    assert "relay has no room" in refusal_of(office.run(*words()))
+    assert not service.was_called()
+    assert office.run("query", "ping", "--machine=shop", "--wait=60").returncode == 0
+    seed.kill()
+    for command, sock in streams:
+        assert command.wait() == 69
+        with pytest.raises(ConnectionResetError):
+            read_all(sock)
