@@ -79,8 +79,8 @@ static void describe_caller(const struct execution *x, struct buf *out)
 		buf_str(out, USER_UNVERIFIED);
 }
 
-void service_serve(struct member *me, struct talk *t, struct conn *conn,
-		   const struct msg_query *q, int64_t invited_ms)
+void service_connect(struct member *me, struct talk *t, struct conn *conn,
+		     const struct msg_query *q, int64_t invited_ms)
 {
 	struct execution x = { me, q, t, .conn = conn };
 	struct message m = { .type = MSG_ANSWER };

@@ -8,7 +8,7 @@
 
 /* Answers a Query with `connect`, and carries the stream until it ends. The
  * arguments are those of query_serve. The connection must then be closed. */
-void service_serve(struct member *me, struct talk *t, struct conn *conn,
-		   const struct msg_query *q, int64_t invited_ms);
+void service_connect(struct member *me, struct talk *t, struct conn *conn,
+		     const struct msg_query *q, int64_t invited_ms);
 
 #endif
