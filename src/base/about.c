@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define ASCII_LETTERS                                          \
 	"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" \
@@ -104,10 +105,12 @@ void about_join(const struct about *a, char out[ABOUT_MAX + 1])
 struct about about_split(const char *text)
 {
 	size_t n = strcspn(text, " ");
-	struct about a;
+	struct about a = { "", "" };
 
-	snprintf(a.name, sizeof a.name, "%.*s", (int)n, text);
-	snprintf(a.tags, sizeof a.tags, "%s", text + n + (text[n] == ' '));
+	/* Each query comes here many times, for which snprintf is too slow. */
+	memcpy(a.name, text, MIN(n, sizeof a.name - 1));
+	text += n + (text[n] == ' ');
+	memcpy(a.tags, text, MIN(strlen(text), sizeof a.tags - 1));
 	return a;
 }
 

@@ -3,7 +3,6 @@
 #include "base/commands.h"
 #include "base/typed.h"
 
-#include <stdio.h>
 #include <string.h>
 
 struct key_id key_id_of(const uint8_t secret[KEY_BYTES])
@@ -23,10 +22,13 @@ bool key_id_equal(const struct key_id *a, const struct key_id *b)
 
 struct key_id_text key_id_text(const struct key_id *id)
 {
-	struct key_id_text t;
+	static const char digits[] = "0123456789abcdef";
+	struct key_id_text t = { "" };
 
-	for (unsigned i = 0; i < KEY_ID_BYTES; i++)
-		snprintf(t.s + 2 * (size_t)i, 3, "%02x", id->b[i]);
+	for (size_t i = 0; i < KEY_ID_BYTES; i++) {
+		t.s[2 * i] = digits[id->b[i] >> 4];
+		t.s[2 * i + 1] = digits[id->b[i] & 15];
+	}
 	return t;
 }
 

@@ -90,6 +90,14 @@ size_t payload64_scan(const char *text, size_t n, size_t *bytes)
 	return whole + 4;
 }
 
+bool payload64_decode_in_place(char *text, size_t n, size_t *bytes)
+{
+	if (payload64_scan(text, n, bytes) != n)
+		return false;
+	payload64_decode(text, *bytes, text);
+	return true;
+}
+
 void payload64_add(struct buf *b, const void *bytes, size_t n)
 {
 	if (n == 0 || !buf_reserve(b, payload64_size(n) + 1))

@@ -21,5 +21,8 @@ void payload64_json(struct buf *b, const void *bytes, size_t n, bool base64);
 size_t payload64_scan(const char *text, size_t n, size_t *bytes);
 /* Decodes the first `bytes` bytes of a text that payload64_scan accepted. */
 void payload64_decode(const char *text, size_t bytes, void *out);
+/* Replaces n characters with their bytes. Returns false unless all of them are
+ * valid base64. */
+bool payload64_decode_in_place(char *text, size_t n, size_t *bytes);
 
 #endif

@@ -11,6 +11,7 @@
 #include <immintrin.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #define VECTORIZED(call) (__builtin_cpu_supports("avx2") ? (call) : 0)
 #define AVX2 static inline __attribute__((target("avx2")))
@@ -84,11 +85,14 @@ AVX2 size_t encode_groups(const uint8_t *in, size_t groups, char *out)
 
 AVX2 size_t decode_groups(const char *in, size_t groups, uint8_t *out)
 {
+	uint8_t last[24]; /* decoded first, because `out` may be `in` */
+
 	if (groups < 8)
 		return 0;
+	decode_block(in + 4 * (groups - 8), last);
 	for (size_t i = 0; i < groups - 8; i += 8)
 		decode_block(in + 4 * i, out + 3 * i);
-	decode_block(in + 4 * (groups - 8), out + 3 * (groups - 8));
+	memcpy(out + 3 * (groups - 8), last, sizeof last);
 	return groups;
 }
 

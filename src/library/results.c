@@ -1,6 +1,6 @@
 #include "library/results.h"
 
-#include "base/crypto.h"
+#include "base/payload64.h"
 #include "wire/scan.h"
 
 #include <stdio.h>
@@ -99,8 +99,8 @@ static bool parse_member_result(const char *line, seedpeer_result_taker *take,
 	for (int i = 0; i < TEXTS && good; i++)
 		good = read_text(&all, keys[i], &texts[i]);
 	if (good && find_json_field(&all, "encoding", '"') != NULL)
-		good = base64_decode(data->data, data->len, data->data,
-				     data->len, &data->len) == ERR_OK &&
+		good = payload64_decode_in_place(data->data, data->len,
+						 &data->len) &&
 		       buf_text(data) != NULL;
 	if (good)
 		take(ctx,

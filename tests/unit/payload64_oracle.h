@@ -12,13 +12,17 @@ static __typeof__(payload64_scan) portable_scan;
 static __typeof__(payload64_decode) portable_decode;
 __typeof__(payload64_add) portable_add;
 __typeof__(payload64_json) portable_json;
+__typeof__(payload64_decode_in_place) portable_decode_in_place;
 
 static const struct path64 {
 	__typeof__(payload64_encode) *encode;
 	__typeof__(payload64_scan) *scan;
 	__typeof__(payload64_decode) *decode;
-} paths64[2] = { { payload64_encode, payload64_scan, payload64_decode },
-		 { portable_encode, portable_scan, portable_decode } };
+	__typeof__(payload64_decode_in_place) *decode_in_place;
+} paths64[2] = { { payload64_encode, payload64_scan, payload64_decode,
+		   payload64_decode_in_place },
+		 { portable_encode, portable_scan, portable_decode,
+		   portable_decode_in_place } };
 
 #define PAYLOAD64_PORTABLE
 #define payload64_encode portable_encode
@@ -26,6 +30,7 @@ static const struct path64 {
 #define payload64_json portable_json
 #define payload64_scan portable_scan
 #define payload64_decode portable_decode
+#define payload64_decode_in_place portable_decode_in_place
 #include "base/payload64.c" /* NOLINT(bugprone-suspicious-include) */
 
 static inline void *exactly(size_t n)
@@ -63,6 +68,10 @@ static inline bool check_decoding64(const void *given, size_t n)
 		assert_int_equal(bytes, size);
 		check_prefix64(p, text, expected, size);
 		check_prefix64(p, text, expected, size / 2);
+		assert_int_equal(p->decode_in_place(text, n, &bytes), valid);
+		if (valid)
+			assert_memory_equal(text, expected, size);
+		memcpy(text, given, n);
 	}
 	free(expected);
 	free(text);
