@@ -23,9 +23,28 @@ STORY(of_4096_messages_it_does_not_wait_for_more, 2,
       "0 sends a4097-8192; tell 1 a4097-8192; 0 sends a8193-10000;"
       "by 450 tell 1 a8193-10000");
 
-STORY(nor_of_a_mebibyte, 2,
-      "size 65536; 0 sends a1-15; count tells 0; 0 sends a16;"
-      "tell 0 a1-16; tell 1 a1-16");
+STORY(nor_of_a_mebibyte_of_many, 2,
+      "size 8192; 0 sends a1-255; count tells 0; 0 sends a256;"
+      "tell 0 a1-256; tell 1 a1-256");
+
+/* Each size of the store, and the messages of 64 KiB that fill a Have. */
+TEST(few_large_ones_wait_for_a_part_of_the_store)
+{
+	static const int cases[][2] = { { 8 << 20, 16 },
+					{ 32 << 20, 32 },
+					{ 64 << 20, 64 },
+					{ 1 << 30, 64 } };
+
+	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+		struct fixture *f = fixture_with_links(2);
+		int n = cases[i][1];
+
+		f->config.gossip.store_bytes = (uint64_t)cases[i][0];
+		play(f, "size 65536; 0 sends a1-%d; count tells 0", n - 1);
+		play(f, "0 sends a%d; tell 0 a1-%d; tell 1 a1-%d", n, n, n);
+		fixture_free(f);
+	}
+}
 
 TEST(nor_of_256_ranges)
 {
