@@ -10,6 +10,7 @@ import contextlib
 import subprocess
 import sys
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from clusters import NATS_SERVER, Daemons, JetStream
@@ -26,8 +27,9 @@ PAUSES = 3  # in a turn
 
 
 class Callers(Daemons):
-    def __init__(self, directory, base, given):
-        super().__init__(directory, base, given.bin.resolve(), log_level="info", named=True)
+    def __init__(self, directory, base, given, programs=None):
+        super().__init__(directory, base, (programs or given.bin).resolve(), log_level="info",
+                         named=True)
         self.given = given
         # The path of --out may be too long for a socket.
         self.sockets = tempfile.TemporaryDirectory(prefix="bench-")
@@ -79,6 +81,8 @@ class NumberedStream(JetStream):
 def start_clusters(stack, given, reference):
     given.out.mkdir(parents=True, exist_ok=True)
     kinds = {"ours": Callers}
+    if given.against:
+        kinds["other"] = partial(Callers, programs=given.against)
     if NATS_SERVER and package_flags("libnats"):
         kinds["reference"] = reference
     clusters = {}
@@ -123,7 +127,8 @@ def messages(cluster, _, count):
 def row(group, title, unit, results, bar=None):
     reference = results.get("reference", [])
     return Row(group, f"{title}{'' if reference else ' (not installed)'}", unit, None,
-               bar=bar if reference else None, values=results["ours"], references=reference)
+               bar=bar if reference else None, values=results["ours"], references=reference,
+               others=results.get("other", []))
 
 
 QUERIES = (("a query to one machine / NATS", in_sequence, Bar("ratio", "<=", 1, 0.7)),
