@@ -31,6 +31,7 @@ struct pool {
 			       * stay as are needed */
 	struct worker *ended; /* (q) the one nobody has joined yet */
 	bool stopped;         /* (q) */
+	bool orphaned;        /* (q) a job has called pool_join */
 };
 
 enum err pool_start(struct pool **out, const char *name, size_t threads_max,
@@ -115,11 +116,19 @@ static struct worker *leave_locked(struct pool *p, struct worker *w)
 	return before;
 }
 
+static void pool_free(struct pool *p)
+{
+	cond_destroy(&p->gone);
+	mutex_destroy(&p->mu);
+	free(p);
+}
+
 static void *worker_main(void *arg)
 {
 	struct worker *w = arg, *before;
 	struct pool *p = w->pool;
 	struct job *j;
+	bool orphaned;
 
 	mutex_lock(&p->mu);
 	while ((j = take_locked(p, w)) != NULL) {
@@ -132,10 +141,16 @@ static void *worker_main(void *arg)
 		cond_broadcast(&p->gone);
 	}
 	before = leave_locked(p, w);
+	orphaned = p->orphaned;
 	mutex_unlock(&p->mu);
 	/* Each that ends joins the one that ended before it, so that one is
 	 * left for pool_join. The pool itself may be gone by now. */
 	worker_join(before);
+	if (orphaned) {
+		pthread_detach(pthread_self());
+		worker_free(w);
+		pool_free(p);
+	}
 	return NULL;
 }
 
@@ -206,8 +221,8 @@ static void wake_idle_locked(struct pool *p) NEEDS(p->mu)
 {
 	struct worker *w;
 
-	LL_FOREACH2(p->idle, w, below)
-	cond_signal(&w->more);
+	LL_FOREACH2 (p->idle, w, below)
+		cond_signal(&w->more);
 }
 
 void pool_limit(struct pool *p, size_t threads_max, size_t queue_max)
@@ -281,17 +296,21 @@ void pool_stop(struct pool *p)
 void pool_join(struct pool *p)
 {
 	struct worker *last;
+	bool is_own = false;
 
 	if (p == NULL)
 		return;
 	pool_stop(p);
 	mutex_lock(&p->mu);
-	while (p->workers > 0)
+	for (struct worker *w = p->alive; w != NULL; w = w->next)
+		is_own |= pthread_equal(w->thread, pthread_self()) != 0;
+	while (p->workers > (is_own ? 1 : 0))
 		cond_wait(&p->gone, &p->mu);
+	p->orphaned = is_own;
 	last = p->ended;
 	mutex_unlock(&p->mu);
+	if (is_own)
+		return;
 	worker_join(last);
-	cond_destroy(&p->gone);
-	mutex_destroy(&p->mu);
-	free(p);
+	pool_free(p);
 }

@@ -41,6 +41,8 @@ bool pool_wait_until(struct pool *p, int64_t deadline_ms,
 		     bool (*gives_up)(void *ctx), void *ctx);
 /* Wakes every worker; waiting jobs are run with stopped = true. */
 void pool_stop(struct pool *p); /* NULL is fine */
-void pool_join(struct pool *p); /* stops and frees the pool; NULL is fine */
+/* Stops and frees the pool; NULL is fine. If one of its jobs calls this, that
+ * job's thread frees the pool after the job, and nobody joins it. */
+void pool_join(struct pool *p);
 
 #endif

@@ -5,6 +5,7 @@ import contextlib
 import errno
 import importlib
 import logging
+import os
 import select
 import signal
 import sys
@@ -12,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import procfs
 from net import BIN, SLOW, wait_until
 
 pytestmark = pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized library")
@@ -37,6 +39,21 @@ def test_the_hooks_of_the_daemon_need_no_state_of_a_program(net, start, monkeypa
     monkeypatch.setenv("SEEDPEER_HOOKS_MESSAGE", "/bin/true")
     monkeypatch.setenv("SEEDPEER_HOOKS_RESUME", "yes")
     assert start(seed="node1").ask("status")
+
+
+def test_calls_share_a_thread_which_ends_with_the_peer(start):
+    def task_threads() -> set[int]:
+        return {tid for tid, name in procfs.threads(os.getpid(), "comm").items()
+                if name == "task\n"}
+
+    def after_a_call() -> set[int]:
+        peer.ask("status")
+        return task_threads()
+
+    peer = start(seed="node1")
+    wait_until(lambda: after_a_call() & after_a_call())
+    peer.close()
+    wait_until(lambda: not task_threads())
 
 
 def test_three_peers_and_a_seed_need_no_daemon(start, caplog):

@@ -306,6 +306,22 @@ POOL_TEST(without_a_thread_the_job_stays_with_the_caller)
 	assert_int_equal(WEXITSTATUS(status), 0);
 }
 
+struct joiner {
+	struct job job;
+	struct pool *pool;
+	atomic_bool has_joined;
+};
+
+static void join_own_pool(struct job *j, struct waker *w, bool stopped)
+{
+	struct joiner *joiner = (struct joiner *)j;
+
+	(void)w;
+	(void)stopped;
+	pool_join(joiner->pool);
+	joiner->has_joined = true;
+}
+
 static bool is_third_time(void *count)
 {
 	return ++*(int *)count == 3;
@@ -316,6 +332,18 @@ static void sleep_until_woken(struct job *j, struct waker *w, bool stopped)
 	(void)j;
 	if (!stopped && waker_sleep(w, SOON) != ERR_STOPPED)
 		abort();
+}
+
+TEST(a_job_may_join_its_own_pool)
+{
+	size_t before = thread_count_before();
+	struct job other = { .run = sleep_until_woken };
+	struct joiner joiner = { .job.run = join_own_pool };
+
+	assert_int_equal(pool_start(&joiner.pool, "test", 2, 0), ERR_OK);
+	assert_int_equal(pool_submit(joiner.pool, &other), ERR_OK);
+	assert_int_equal(pool_submit(joiner.pool, &joiner.job), ERR_OK);
+	EVENTUALLY(joiner.has_joined && thread_count() == before);
 }
 
 TEST(a_wait_ends_with_the_jobs_or_when_it_gives_up)
