@@ -241,8 +241,14 @@ static unsigned line_breaker(const unsigned char *p, size_t n)
 	return 0;
 }
 
-/* Escapes those in the JSON string that ends the buffer and begins at `start`.
- */
+static bool may_have_line_breaker(const void *bytes, size_t n)
+{
+	return n > 0 && (memchr(bytes, 0xc2, n) != NULL ||
+			 memchr(bytes, 0xe2, n) != NULL);
+}
+
+/* Escapes the line breakers in the JSON string that ends the buffer and begins
+ * at `start`. */
 static void escape_line_breakers(struct buf *b, size_t start)
 {
 	const unsigned char *p = (const unsigned char *)b->data + start;
@@ -274,8 +280,7 @@ void buf_json(struct buf *b, const void *bytes, size_t n)
 	if (!buf_reserve(b, json_size(bytes, n)))
 		return;
 	b->len += json_write(b->data + start, bytes, n);
-	if (memchr(b->data + start, 0xc2, b->len - start) != NULL ||
-	    memchr(b->data + start, 0xe2, b->len - start) != NULL)
+	if (may_have_line_breaker(b->data + start, b->len - start))
 		escape_line_breakers(b, start);
 }
 
@@ -284,6 +289,8 @@ size_t buf_json_size(const void *bytes, size_t n)
 	const unsigned char *p = bytes;
 	size_t size = json_size(bytes, n);
 
+	if (!may_have_line_breaker(bytes, n))
+		return size;
 	for (size_t i = 0; i < n; i++)
 		if (line_breaker(p + i, n - i) != 0)
 			size += p[i] == 0xc2 ? 4 : 3;
