@@ -22,6 +22,7 @@
 #   databases    readings, metrics, MQTT and 10,000 journal entries, across outages and reboots
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   arrivals     without a login: a hook installs each upload of a file, and reloads nginx
+#   shells       ssh and scp to shops with and without an sshd; a rollback, the removal, a purge
 #   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
@@ -59,6 +60,7 @@ umask 022
 . tests/soak/containers/recipes.sh
 . tests/soak/containers/repairs.sh
 . tests/soak/containers/restrictive.sh
+. tests/soak/containers/shells.sh
 . tests/soak/containers/shops.sh
 . tests/soak/containers/systems.sh
 . tests/soak/containers/unattended.sh
@@ -850,7 +852,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

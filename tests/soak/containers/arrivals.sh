@@ -43,6 +43,7 @@ arrivals() {
 	set_up_agents
 	open_shop_without_ssh shop17
 	await_agents
+	as_ann "$(ssh_recipe '/^cat >settings.target/,/^END/p')"
 	as_ann "echo first >app.tar.zst; $(arrival_recipe)"
 	eventually on_all "$(has_reloaded_for first)"
 	on shop17 'seedpeer-peer check &>said; ! grep ignored said'

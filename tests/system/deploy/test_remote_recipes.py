@@ -18,7 +18,7 @@ LOST = ["A lost machine", "Undoing an exclusion", "Signing on a laptop", "A leak
         "A retired machine", "Changing the network key", "Removing a machine"]
 DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command",
             "Tagging machines with their system"]
-NEEDS_SYSTEMD = ["Reloading a service when a file arrives"]
+NEEDS_SYSTEMD = ["Logging in with ssh", "Reloading a service when a file arrives"]
 
 
 class RemoteOperator:

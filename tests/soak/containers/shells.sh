@@ -1,0 +1,182 @@
+# shellcheck shell=bash
+# Follows "Logging in with ssh" in docs/remote.md, as ann on the server alpha, with two shops behind
+# routers. shop17 lacks openssh-server, and shop18 runs an sshd of its own.
+# Sourced by scripts/systemd.sh.
+# shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
+
+# ssh_recipe SELECTION: those lines of the recipe that this script of sed prints.
+ssh_recipe() { recipe 'Logging in with ssh' remote | sed -n "s/shop7/shop17/; $1" | found 'ssh recipe'; }
+
+deploy_the_sshd() { as_ann "$(ssh_recipe '1,/^seedpeer-deploy push/p')"; }
+
+# listening HOST: its TCP ports, in hex.
+listening() {
+	on "$1" 'cat /proc/net/tcp*' | awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }' | sort -u
+}
+
+opened_no_port() {
+	listening shop17 | diff "$WORK/ports" -
+	on shop17 '! journalctl -b | grep -F "Server listening on"'
+}
+
+logs_in() { as_ann "ssh $1 hostname" | grep -x "$1"; }
+
+# ssh_fails PATTERN COMMAND: ann's ssh or scp gives up, and says this.
+ssh_fails() { ! as_ann "$2" && grep -q "$1" "$WORK/said"; }
+
+# remove_openssh_server HOST: apt can install it again, from a local repository.
+remove_openssh_server() {
+	mkdir "$WORK/$1/opt/apt"
+	(cd "$WORK/$1/opt/apt" && apt-get -qq download openssh-{server,sftp-server,client})
+	on "$1" 'dpkg --purge openssh-server openssh-sftp-server
+		cd /opt/apt
+		for deb in *.deb; do
+			mv "$deb" "${deb%%_*}.deb"; deb=${deb%%_*}.deb
+			dpkg-deb -f $deb
+			printf "%s\n" "Filename: ./$deb" "Size: $(stat -c %s $deb)" \
+				"SHA256: $(sha256sum <$deb | cut -c 1-64)" ""
+		done >Packages
+		echo "deb [trusted=yes] file:/opt/apt ./" >/etc/apt/sources.list
+		journalctl --rotate --vacuum-time=1us --quiet'
+}
+
+open_two_shops() {
+	local host
+	new_machines alpha
+	install_package alpha "$package"
+	on alpha "$(guide 2 | sed -n '1s/alpha beta gamma/alpha/p')"
+	set_up_agents
+	for host in shop17 shop18; do
+		create_behind_router $host
+		join_with $host "$package"
+	done
+	remove_openssh_server shop17
+	await_agents
+	listening shop17 >"$WORK/ports"
+	on_all '[ "$(systemctl is-enabled seedpeer-ssh.socket)" = disabled ]; [ ! -e /run/seedpeer-ssh ]'
+	as_ann "$(saved remote 'Logging in with ssh' 1 '>.ssh/config')
+		printf '%s\n' 'Host *' 'BatchMode yes' 'StrictHostKeyChecking accept-new' >>.ssh/config"
+}
+
+# start_following HOST: ann's last command of the recipe, which ends with the file ~ann/ended.
+start_following() {
+	local command line=line-$EPOCHREALTIME
+	command=$(ssh_recipe '/ journalctl /p' | sed "s/shop17/$1/")
+	as_ann "rm -f ended followed; { $command || touch ended; } &>followed &"
+	eventually on alpha 'test -s ~ann/followed'
+	on "$1" "logger $line"
+	eventually on alpha "grep -q $line ~ann/followed"
+}
+
+use_ssh_and_scp() {
+	eventually logs_in shop17
+	timed 'ssh and scp' as_ann "$(ssh_recipe '/^ssh .* hostname/p; /^scp /p')"
+	cmp "$WORK"/{alpha/home/ann,shop17/usr/lib}/os-release
+	as_ann 'head -c 20M /dev/urandom >big; scp big shop17:; scp shop17:big back; cmp big back
+		ssh -tt shop17 tty | grep /dev/pts/'
+	fails_with '^root' as_ann 'ssh shop17 "id -un; exit 1"'
+	opened_no_port
+}
+
+admit_only_the_keys() {
+	ssh_fails 'denied (publickey)\.' 'ssh -o IdentitiesOnly=yes -i spare shop17 true'
+	on shop17 'useradd -m bob'
+	ssh_fails 'denied (publickey)\.' 'ssh bob@shop17 true'
+	on shop17 'runuser -u bob -- test ! -w /run/seedpeer-ssh'
+}
+
+# log_in_from_a_laptop: shop18 stands in for it, and reaches alpha with ordinary ssh.
+log_in_from_a_laptop() {
+	cp "$WORK/alpha/home/ann/.ssh/id_ed25519" "$WORK/shop18/root/ann.key"
+	sed 's/seedpeer-peer/ssh alpha &/' "$WORK/alpha/home/ann/.ssh/config" >"$WORK/shop18/root/laptop"
+	on shop18 'ssh -F laptop -o UserKnownHostsFile=known -i ann.key shop17 hostname | grep -x shop17'
+}
+
+# keep_the_own_sshd: stopping that one removes /run/sshd, which ours needs too.
+keep_the_own_sshd() {
+	logs_in shop18
+	on shop18 '[ ! -e /etc/ssh/sshd_not_to_be_run ]'
+	on alpha 'ssh shop18 true'
+	on shop18 'systemctl stop ssh; [ ! -e /run/sshd ]'
+	logs_in shop18
+}
+
+survive_a_burst() {
+	on shop17 'for i in {1..250}; do socat -u /dev/null UNIX:/run/seedpeer-ssh || :; done 2>/dev/null'
+	eventually logs_in shop17
+}
+
+survive_a_reboot() {
+	shut_down shop17
+	boot shop17
+	eventually logs_in shop17
+	opened_no_port
+}
+
+# go_back_and_upgrade: 0.16.0 has neither the units nor `connect`, but must run with the settings.
+go_back_and_upgrade() {
+	local old
+	old=$(released_package 0.16.0)
+	install_package shop17 "$old" 'dpkg -i seedpeer_*.deb'
+	eventually as_ann 'seedpeer-peer query ping --machine shop17'
+	ssh_fails 'Connection closed' 'ssh shop17 true'
+	on shop17 'systemctl is-system-running'
+	install_package shop17 "$package" 'dpkg -i seedpeer_*.deb'
+	eventually logs_in shop17
+	opened_no_port
+}
+
+# upgrade_beside_a_shell: the shell ends, but what it has detached goes on.
+upgrade_beside_a_shell() {
+	as_ann 'ssh shop17 "setsid sleep 601 &>/dev/null </dev/null &"'
+	start_following shop17
+	install_package shop17 "$package" 'dpkg -i seedpeer_*.deb'
+	eventually test -e "$WORK/alpha/home/ann/ended"
+	eventually logs_in shop17
+	on shop17 'pgrep -xf "sleep 601"; systemctl is-system-running'
+}
+
+is_shut_out() {
+	eventually test -e "$WORK/alpha/home/ann/ended"
+	eventually on alpha 'seedpeer-peer query ping --all --expect 3'
+	ssh_fails 'Connection closed' 'ssh shop17 true'
+	ssh_fails 'Connection closed' 'scp shop18:/etc/os-release .'
+	# Root may connect without `queries = group`, so the shop itself must refuse.
+	on alpha '! seedpeer-peer connect ssh --machine shop17 &>said; grep no-handler said'
+	on shop17 '[ ! -e /etc/seedpeer/config.ini.d/.ssh-keys ]'
+}
+
+# end_the_access: in both ways of the manual, while ann is logged in.
+end_the_access() {
+	start_following shop17
+	as_ann 'rm settings/{40-ssh.ini,.ssh-keys,.sshd.sh}
+		printf "[control]\nqueries = group\n" >settings/10-all.ini'
+	push settings.target settings/
+	is_shut_out
+	as_ann 'rm settings/10-all.ini'
+	deploy_the_sshd
+	eventually logs_in shop17
+	start_following shop17
+	as_ann "$(ssh_recipe '/--remove/p')"
+	is_shut_out
+}
+
+purge_the_sshd() {
+	on shop17 'dpkg --remove seedpeer; [ ! -e /run/seedpeer-ssh ]; systemctl is-system-running
+		dpkg --purge seedpeer; ! find /etc/ssh /etc/systemd -name "seedpeer*" | grep .'
+}
+
+shells() {
+	open_two_shops
+	timed 'the deployment of the sshd' deploy_the_sshd
+	use_ssh_and_scp
+	admit_only_the_keys
+	log_in_from_a_laptop
+	keep_the_own_sshd
+	survive_a_burst
+	survive_a_reboot
+	go_back_and_upgrade
+	upgrade_beside_a_shell
+	end_the_access
+	purge_the_sshd
+}
