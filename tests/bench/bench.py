@@ -40,6 +40,7 @@ import durable
 import extras
 import library
 import lockstep
+import logins
 import long_line
 import machine
 import readings
@@ -62,7 +63,7 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
           **long_line.ROWS, "posts": readings.posts, "post-backlog": readings.backlog,
-          "thin-line": thin_line.thin_line,
+          "thin-line": thin_line.thin_line, "ssh": logins.ssh,
           **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "long-line": long_line.ROWS, "traffic": wire_bytes.ROWS}
 

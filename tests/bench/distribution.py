@@ -54,6 +54,25 @@ class Upload(Daemons):
         return self.directory / "copy"
 
 
+def configure_ssh(directory: Path, client_lines: str = "") -> None:
+    """Writes the configurations `client` and `server`, which trust only a new key."""
+    key = directory / "ssh-key"
+    subprocess.run(["ssh-keygen", "-qt", "ed25519", "-N", "", "-f", key], check=True)
+    (directory / "known").write_text("* " + Path(f"{key}.pub").read_text())
+    (directory / "client").write_text(
+        "BatchMode yes\nIdentitiesOnly yes\nIdentityFile ssh-key\nUserKnownHostsFile known\n"
+        + client_lines)
+    (directory / "server").write_text(
+        f'HostKey "{key}"\nAuthorizedKeysFile "{key}.pub"\nAuthenticationMethods publickey\n'
+        f'StrictModes no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv "HOME={directory}"\n')
+
+
+def sshd_command() -> list:
+    """Returns the command of an sshd that reads `server`, and has a /run of its own."""
+    script = 'mount -t tmpfs none /run && mkdir /run/sshd && exec "$0" -De -f server'
+    return ["unshare", "-m", "sh", "-c", script, shutil.which("sshd")]
+
+
 class Rsync(Cluster):
     """An sshd on each host, which accepts only the key of this run."""
 
@@ -66,18 +85,9 @@ class Rsync(Cluster):
             return probe.connect_ex((self.hosts.address(i), 22)) == 0
 
     def start(self):
-        key = self.directory / "key"
-        subprocess.run(["ssh-keygen", "-qt", "ed25519", "-N", "", "-f", key], check=True)
-        (self.directory / "known").write_text("* " + Path(f"{key}.pub").read_text())
-        (self.directory / "client").write_text(
-            "BatchMode yes\nIdentitiesOnly yes\nIdentityFile key\nUserKnownHostsFile known\n")
-        (self.directory / "server").write_text(
-            f'HostKey "{key}"\nAuthorizedKeysFile "{key}.pub"\nAuthenticationMethods publickey\n'
-            "StrictModes no\nPidFile none\nSubsystem sftp internal-sftp\n")
-        private_run = 'mount -t tmpfs none /run && mkdir /run/sshd && exec "$0" -De -f server'
+        configure_ssh(self.directory)
         for i in self.receivers:
-            self.spawn([*self.hosts.prefix(i), "unshare", "-m", "sh", "-c", private_run,
-                        shutil.which("sshd")])
+            self.spawn([*self.hosts.prefix(i), *sshd_command()])
             self.wait(partial(self.listens, i), "sshd")
 
     def senders(self, source):
