@@ -49,6 +49,8 @@ readings_wait() {
 	eventually on "$1" "seedpeer-peer to posts | grep 'the name $2 $NOT_THE_HOLDER'"
 }
 
+as_root() { on alpha "$1" 2>&1 | tee "$WORK/said"; }
+
 # is_refused NAME COMMAND...: the operator learns that this name is another's.
 is_refused() {
 	! "${@:2}" && grep -q "^$1 .*refused" "$WORK/said" && grep -q "$1 $NOT_THE_HOLDER" "$WORK/said"
@@ -131,7 +133,7 @@ join_a_namesake() {
 	eventually on alpha 'seedpeer-peer members | grep "^office .*not-holder"'
 	readings_wait shop17 office
 	readings_wait shop18 office
-	eventually is_refused office as_ann 'seedpeer-peer query ping --machine office'
+	eventually is_refused office as_root 'seedpeer-peer query ping --machine office'
 	eventually is_refused office run 'touch /root/ran' --machine office
 	boot office
 	readings_arrive shop17 shop18
