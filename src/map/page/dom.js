@@ -56,7 +56,7 @@ export function fill(parent, items, create, update) {
 
 export function isInView(element) {
 	const { top, bottom } = element.getBoundingClientRect();
-	return top >= 0 && bottom <= window.innerHeight;
+	return top > -1 && bottom < window.innerHeight + 1; // scrolling rounds to whole pixels
 }
 
 // Inputs are left out, because focusing one opens a phone's keyboard.
