@@ -19,6 +19,8 @@ OPTIONS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm
            "--disable-background-networking", "--disable-component-update", "--no-first-run"]
 SIZE = (1280, 860)
 ALL = "const all = selector => [...document.querySelectorAll(selector)];"
+# A later test may get the same port, and would inherit the unreachable peers that the page saves.
+FORGET = "if (location.protocol === 'http:') Storage.prototype.setItem = Storage.prototype.clear"
 
 
 def what_is_missing():
@@ -108,6 +110,7 @@ def page(driver, mock, net):
     page.faults()
     yield page
     driver.execute_cdp_cmd("Input.dispatchMouseEvent", {"type": "mouseMoved", "x": 0, "y": 0})
+    page.run(FORGET)
     driver.get("about:blank")
     assert page.faults() == []
 

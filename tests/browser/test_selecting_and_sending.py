@@ -101,6 +101,7 @@ def test_a_selected_message_is_shown_whole(page, mock, size, selector):
         network.say(text)
     page.wait(count("#messages li", 5))
     page.button("#messages", "long").click()
+    page.shows("#sentence", "reached")
     assert page.text(selector).endswith("long end.")
     assert page.run(READABLE, selector)
 
