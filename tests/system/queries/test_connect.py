@@ -223,13 +223,18 @@ def test_only_a_listed_service_is_reached(net, service):
     assert not service.was_called() and not (shop.directory / "ran").exists()
     shop.wait_status(failing_queries=0, streams_cut=0)
     assert shop.run("check").stderr == b""
+
+
+def test_wrong_entries_and_command_lines_are_refused(net):
+    net.set_up(1)
+    shop = machine(net, "shop")
     for setting in ["x=connect:192.0.2.1:22", "x=connect:localhost:22", "x=connect:22",
                     "x=connect:/a b", "x=connect:", "post/x=connect:/a"]:
         done = shop.run("check", "--set", f"queries.{setting}")
         assert done.returncode != 0 and b"connect:" in done.stderr, setting
     for line in "connect tty", "connect --machine a", "connect tty --machine a,b", \
             "connect a/b --machine a":
-        assert office.run(*line.split()).returncode == 2, line
+        assert shop.run(*line.split()).returncode == 2, line
 
 
 def test_require_signed_refuses_a_caller_without_an_identity(net, service):
@@ -306,18 +311,23 @@ def test_the_17th_stream_is_busy_but_queries_go_on(net, service):
 
 @pytest.mark.sanitize
 def test_a_small_relay_keeps_room_for_queries_and_its_end_is_a_cut(net, service):
-    """The relay allows 8 calls, and a quarter of them may be streams."""
-    seed, = relayed.start_seeds(net, seed__max_relayed=1)
+    """The relay allows 16 calls. Streams may bring it up to 4, and a link may be one of those."""
+    seed, = relayed.start_seeds(net, seed__max_relayed=2)
     office, = gather(net, machine(net, "office"))
     machine(net, "shop", queries__tty=service.entry, store__use_relay="yes").up()
     wait_until(lambda: office.run("query", "ping", "--machine=shop").returncode == 0)
-    wait_until(lambda: seed.status()["relay_splices"] == 0)
-    streams = [open_stream(office, service) for _ in range(2)]
-    assert "relay has no room" in refusal_of(office.run(*words()))
-    assert not service.was_called()
+    wait_until(lambda: seed.status()["relay_splices"] <= 1)
+    commands = []
+    while not commands or commands[-1].running():
+        commands.append(start_stream(office))
+        wait_until(lambda: service.was_called() or not commands[-1].running())
+    refused = commands.pop()
+    assert refused.wait() == 1 and "relay has no room" in refused.err()
+    assert 1 <= len(commands) <= 4 and not service.was_called()
+    office.wait_status(streams=len(commands))
     assert office.run("query", "ping", "--machine=shop", "--wait=60").returncode == 0
     seed.kill()
-    for command, sock in streams:
+    for command, sock in zip(commands, service.accepted):
         assert command.wait() == 69
         with pytest.raises(ConnectionResetError):
             read_all(sock)
