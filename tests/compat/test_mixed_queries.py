@@ -9,7 +9,7 @@ from machine_helpers import gather, machine, ping, switch_off, verdicts
 from net import PEER, wait_until
 from releases import NEW, OLD, peer_of
 from rollout_helpers import Command, fleet, with_hook
-from services import Service, refusal_of, words
+from services import ListedService, refusal_of, words
 from ttl_helpers import HOUR_MS, read, send
 from value_host import ValueHost
 
@@ -100,7 +100,7 @@ def test_either_version_confirms_values_answers_no_cancel_and_keeps_a_ttl(net, r
 
 def test_a_released_daemon_starts_with_a_service_but_carries_no_stream(net, released):
     net.start_seeds(1)
-    with Service() as service:
+    with ListedService() as service:
         old = start_old(net, released, queries__tty=service.entry, queries__restart="touch ran",
                         security__insecure="yes")
         new, = gather(net, machine(net, "new"), machines=2)

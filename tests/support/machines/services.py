@@ -6,7 +6,7 @@ from subprocess import PIPE
 from net import DEADLINE, SLOW, wait_until
 
 
-class Service:
+class ListedService:
     def __init__(self, listener=None):
         self.listener = listener or socket.create_server(("127.0.0.1", 0))
         self.listener.settimeout(DEADLINE * SLOW)

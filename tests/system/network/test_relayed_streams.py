@@ -3,7 +3,7 @@
 import pytest
 from net import wait_until
 from routers import shops
-from services import Service, open_stream
+from services import ListedService, open_stream
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 
@@ -13,7 +13,7 @@ def test_queries_and_posts_succeed_beside_15_streams_on_a_full_line(net):
     """The router can queue 8 s, and the streams have more than that to send."""
     with shops(net, 1, 1) as (network, (office, *_), (shop,)):
         with network.inside(-1):
-            service = Service()
+            service = ListedService()
         office.down()
         office.configure({"queries.post/sales": "tee -a sales"})
         shop.configure({"peer.name": "shop", "queries.tty": service.entry})

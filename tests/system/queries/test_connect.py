@@ -19,7 +19,8 @@ from keyless_user import user_without_the_key
 from local_host import connect
 from machine_helpers import gather, machine, switch_off, verdicts
 from net import wait_until
-from services import Service, end_stream, open_stream, read_all, refusal_of, start_stream, words
+from services import (ListedService, end_stream, open_stream, read_all, refusal_of, start_stream,
+                      words)
 
 # Several windows of 1 MiB.
 BULK = random.Random(1).randbytes(3 << 20)
@@ -27,7 +28,7 @@ BULK = random.Random(1).randbytes(3 << 20)
 
 @pytest.fixture
 def service():
-    with Service() as listening:
+    with ListedService() as listening:
         yield listening
 
 
@@ -185,7 +186,7 @@ def test_a_stream_survives_a_reload_and_the_hang_up_of_a_logout(net, service):
 
 def test_the_end_of_the_output_reaches_a_terminal_and_a_socket(net):
     with tempfile.TemporaryDirectory(dir="/tmp") as short, \
-            Service(socket.create_server(f"{short}/tty", family=socket.AF_UNIX)) as service:
+            ListedService(socket.create_server(f"{short}/tty", family=socket.AF_UNIX)) as service:
         office, _ = start_pair(net, service)
         keyboard, terminal = pty.openpty()
         command = start_stream(office, stdin=terminal)
@@ -277,7 +278,7 @@ def test_a_user_of_the_group_needs_the_right_to_query(net, service):
 def test_a_namesake_is_never_reached(net, service):
     office, shop = start_pair(net, service, **{"queries__post/x": "true"})
     wait_heard(office, "shop", shop)
-    with Service() as other:
+    with ListedService() as other:
         start_listed(net, machine(net, "twin", peer__name="shop", queries__tty=other.entry))
         end_stream(*open_stream(office, service))
         switch_off(net, shop)
