@@ -22,6 +22,7 @@ struct inbox {
 	size_t opened; /* raw from here on: as received, not yet opened */
 	size_t room;   /* how much the next read should have space for */
 	unsigned calm; /* small reads in a row */
+	bool is_dense; /* the last read was large, and had hardly shrunk */
 	uint32_t body_max;   /* grows once the other side introduced itself */
 	char breach[INBOX_BREACH_MAX]; /* see inbox_breach */
 };
