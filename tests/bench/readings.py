@@ -152,8 +152,7 @@ DAILY = PostedReadings, Metered, MeteredCompressed
 # By system, pause and figure.
 DAILY_BARS = {(PostedReadings, 1, "line"): Bar("value", "<=", 65, 55),
               (PostedReadings, 1, "disk"): Bar("value", "<=", 2000, 1200)}
-# NATS compresses, so only a sender that does so too can keep up with it.
-BACKLOG_BARS = {PostedReadings: None, Compressed: Bar("ratio", "<=", 1.1, 0.8)}
+BACKLOG_BARS = dict.fromkeys((PostedReadings, Compressed), Bar("ratio", "<=", 1.1, 0.8))
 
 
 def daily_cost(system: type, pause: int, given: Namespace) -> Figures:
