@@ -93,17 +93,21 @@ def test_an_unanswered_message_is_kept_until_it_appears(page, mock):
     assert page.text("#say-error") == ""
 
 
-@pytest.mark.parametrize("size, selector", [((1280, 860), "[aria-pressed=true] bdi"),
-                                            (PHONE, "#whole")], ids=["desktop", "phone"])
-def test_a_selected_message_is_shown_whole(page, mock, size, selector):
+@pytest.mark.parametrize("size", [(1280, 860), PHONE], ids=["desktop", "phone"])
+def test_a_selected_message_is_shown_whole(page, mock, size):
     network = opened(page, mock, size=size)
     for text in "long " * 59 + "end.", "a", "b", "c", "d":
         network.say(text)
     page.wait(count("#messages li", 5))
     page.button("#messages", "long").click()
     page.shows("#sentence", "reached")
-    assert page.text(selector).endswith("long end.")
-    assert page.run(READABLE, selector)
+    assert page.run(READABLE, "#whole")
+    network.messages = [network.say("1\n2\n3\n4")]
+    page.rest_mouse_on("#sentence")
+    page.wait(count("#messages li", 1))
+    assert page.text("#whole").endswith("long end.")
+    page.click("#messages", "1")
+    assert page.text("#whole") == "1\n2\n3\n4"
 
 
 def test_on_a_phone_the_details_of_a_selection_come_into_view(page, mock):

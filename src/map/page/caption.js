@@ -12,8 +12,6 @@ const CASES = 4; // how many peers of a problem get a line
 
 const sentences = (...all) => all.filter(Boolean).join(" ");
 
-const charactersOf = message => [...messageText(message).replace(/\s+/g, " ")];
-
 // Without the origin's answer, the times count from the first of the other peers.
 function spreadText(reached) {
 	const depth = Math.max(0, ...reached.map(({ hops }) => hops));
@@ -25,7 +23,7 @@ function spreadText(reached) {
 }
 
 function messageCaption(network, trace) {
-	const characters = charactersOf(trace.message);
+	const characters = [...messageText(trace.message).replace(/\s+/g, " ")];
 	const quoted = `“${characters.slice(0, QUOTED).join("")}${characters[QUOTED] ? "…" : ""}”`;
 	if (!trace.arrivals.length)
 		return trace.error || `${quoted} is on its way …`;
@@ -96,8 +94,8 @@ function caption({ network, chosen, concern, trace }) {
 
 export function drawCaption(view) {
 	const { chosen, concern, trace } = view;
-	const isCut = trace && !chosen && charactersOf(trace.message).length > QUOTED;
+	const text = trace && !chosen ? messageText(trace.message) : "";
 	setText(byId("sentence"), caption(view));
-	setText(byId("whole"), isCut ? messageText(trace.message) : "");
+	setText(byId("whole"), [...text].length > QUOTED || text.includes("\n") ? text : "");
 	byId("back").hidden = !trace && !chosen && !concern;
 }
