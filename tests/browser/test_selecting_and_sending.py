@@ -55,8 +55,10 @@ def test_a_message_and_a_problem_replace_each_other(page, mock):
     network = opened(page, mock)
     network.peers[network.address(1)]["low_disk"] = True
     page.click("#concerns", "low on disk")
+    assert page.text("#all h2") == "Marked peers"
     page.say("hello")
     page.shows("#sentence", "“hello” reached 4 of 4 peers")
+    assert page.text("#all h2") == "All peers"
     assert page.run(f"return {count('#rows tr', 4)} && {count('.marked', 0)}")
     page.click("#rows", ":4003")
     page.click("#concerns", "low on disk")
