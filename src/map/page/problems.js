@@ -19,7 +19,8 @@ const WRONG_CLOCK_MS = 1000;
 // --- the problems that a peer reports about itself
 
 const CAUSES = { absent: "the collector cannot be reached",
-	refused: "the collector does not accept them", failed: "the handler fails or is too slow",
+	refused: "for example, the collector has no such handler, or does not trust the sender",
+	failed: "the handler fails or is too slow",
 	full: "the queue has reached store_bytes", disk: "the queue cannot be read or written" };
 
 function queueText({ name, machine, cause }) {
