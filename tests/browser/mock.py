@@ -39,6 +39,8 @@ class MockNetwork:
         self.seeds = [{"name": f"node{i + 1}", "a": f"127.0.0.1:{5001 + i}", "up": True,
                        "rtt_us": 200} for i in range(seeds)]
         self.messages = []
+        self.newcomers = []  # the addresses of the peers that started after the messages
+        self.say_status = 200
         self.says = 0  # the requests to /say that have arrived
         self.may_publish = threading.Event()  # /say waits while this is cleared
         self.may_publish.set()
@@ -89,7 +91,8 @@ class MockNetwork:
                     arrivals[other] = {"a": other, "hops": hops, "ms": hops * 0.7,
                                        "error_ms": 0.1, "from": at}
                     queue.append(other)
-        return {"arrivals": list(arrivals.values()), "asked": len(self.peers)}
+        return {"arrivals": list(arrivals.values()), "asked": len(self.peers),
+                "newcomers": self.newcomers}
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -132,7 +135,9 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         self.server.network.says += 1
         self.server.network.may_publish.wait()
-        if self.headers["Content-Type"] != "application/octet-stream":
+        if self.server.network.say_status != 200:
+            self.answer(self.server.network.say_status, "text/plain", b"Not now.")
+        elif self.headers["Content-Type"] != "application/octet-stream":
             self.answer(415, "text/plain", b"Send it as application/octet-stream.")
         elif len(body) > 4096:
             self.answer(413, "text/plain", b"The message has more than 4,096 bytes.")

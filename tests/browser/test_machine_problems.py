@@ -63,6 +63,17 @@ def test_each_problem_names_its_machine(page, mock):
         page.wait(f"all('#concerns')[0].textContent.includes('{name} {text}')")
 
 
+def test_each_cause_of_a_failing_queue_is_explained(page, mock):
+    causes = ["absent", "refused", "failed", "full", "disk"]
+    server = mock(2)
+    server.network.peers[server.network.address(1)].update(
+        name="shop", failing_queues=[queue(cause)[0] for cause in causes])
+    page.open(server.url)
+    page.click("#rows", "shop")
+    for cause in causes:
+        assert f"queue sales for office, {cause} (" in page.text("#sentence")
+
+
 def test_stuck_posts_and_a_full_disk_are_seen_with_and_without_a_click(page, mock):
     server = mock(4)
     kiosk, shop, till, _ = server.network.peers.values()

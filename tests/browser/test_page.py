@@ -62,7 +62,10 @@ def test_names_tags_and_topics_are_shown_as_text(page, mock):
     {"web1.hamburg.example.com": "…hamburg…ple.com", "web1.bremen.example.com": "…bremen…ple.com",
      "web2.bremen.example.com": "web2…"},
     {name: name for name in ("warehouse-a_b-gateway-01", "warehouse-a-b-gateway-01")},
-], ids=["middle", "domain", "whole"])
+    {"warehouse-rome-a-gateway-01": "warehouse-rome-a-gateway-01",
+     "warehouse-rome-b-gateway-01": "warehouse-rome-b-gateway-01",
+     "warehouse-oslo-a-gateway-01": "…oslo…eway-01"},
+], ids=["middle", "domain", "whole", "two words"])
 def test_long_names_get_labels_that_differ(page, mock, labels):
     network = mock(len(labels))
     for peer, name in zip(network.network.peers.values(), labels):

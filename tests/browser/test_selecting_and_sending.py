@@ -87,12 +87,37 @@ def test_an_unanswered_message_is_kept_until_it_appears(page, mock):
     page.press("next")
     wait_until(lambda: network.says == 1)
     page.run(EXPIRE)
+    network.say("again", origin=1)  # nor does that of another peer
     network.say("other")
     page.shows("#messages", "other")
     assert page.run(f"return {FIELD}") == "again next"
     network.may_publish.set()
     page.wait(f"{FIELD} === 'next'")
     assert page.text("#say-error") == ""
+
+
+def test_a_timeout_of_a_proxy_is_no_refusal(page, mock):
+    network = opened(page, mock)
+    for status, said in (503, "Not now."), (504, "may have been sent"):
+        network.say_status = status
+        page.say("hello")
+        page.shows("#say-error", said)
+    assert page.faults()  # the browser reports the failed requests
+
+
+def test_a_peer_that_lacks_a_message_counts_unless_it_started_later(page, mock):
+    network = opened(page, mock)
+    page.say("hello")
+    page.shows("#sentence", "reached 4 of 4 peers")
+    network.peers["127.0.0.1:4000"] = {"up": True, "rtt_us": 100}  # it has no links
+    page.wait(count(".peer.up", 5))
+    assert "reached 4 of 4 peers" in page.text("#sentence")
+    for newcomers, counted in ([], 5), (["127.0.0.1:4000"], 4):
+        network.newcomers = newcomers
+        page.press("ESCAPE")
+        page.click("#messages", "hello")
+        page.shows("#sentence", "reached")
+        assert f"reached 4 of {counted} peers" in page.text("#sentence")
 
 
 @pytest.mark.parametrize("size", [(1280, 860), PHONE], ids=["desktop", "phone"])
