@@ -42,7 +42,7 @@ FILE *channel_reader(int *fd)
 
 bool channel_reply(int channel, const struct reply *reply, int fd)
 {
-	union control control = { .space = { 0 } };
+	union control control = {};
 	struct iovec data = { (void *)reply, sizeof *reply };
 	struct msghdr m = { .msg_iov = &data,
 			    .msg_iovlen = 1,

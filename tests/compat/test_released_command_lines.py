@@ -33,7 +33,7 @@ ODD = ["", "0", "-", "--", "-5", ">", "a.*", "a b", "c=d", "abcdef", "send x", "
 
 
 def build(source, files, program):
-    subprocess.run([*CC, "-std=c11", "-D_GNU_SOURCE", "-w", "-O2" if ALL else "-O0",
+    subprocess.run([*CC, "-std=c2x", "-D_GNU_SOURCE", "-w", "-O2" if ALL else "-O0",
                     '-DSEEDPEER_VERSION="0"', f"-I{source}/src", f"-I{source}/include",
                     "-Wl,--wrap=sources_load,--wrap=config_init", "-o", program,
                     ROOT / "tests/compat/print_options.c", *files, "-pthread", "-linih",

@@ -21,7 +21,7 @@ def resident_mib(host):
 
 
 def test_eventsource_gets_each_acknowledged_message_once_across_kills(net):
-    subprocess.run(["npm", "install", "--prefix", net.directory, "eventsource@3"], check=True)
+    subprocess.run(["npm", "install", "--prefix", net.directory, "eventsource@5"], check=True)
     host, _ = linked(net)
     reader = net.start(["node", "--input-type=module", "-e", examples("js")[1]], "node",
                        env=host.example_env)
