@@ -4,30 +4,44 @@
 #
 # usage: copy it to settings/.sshd.sh, and deploy that folder; see remote.md in the manual
 #
-# It runs as root at each push. exit status: 0 the sshd is ready, others if not.
+# It runs as root at each push.
+# exit status: 0 the sshd is ready, or a rollback has taken it away for now; others if not.
 set -e
 CONFIG=/etc/ssh/seedpeer_config
 KEYS=/etc/seedpeer/config.ini.d/.ssh-keys
+# Debian starts a new sshd on port 22, unless this file exists.
+CLOSED=/etc/ssh/sshd_not_to_be_run
+NOTE='Written by sshd.sh of Seed and Peer, to keep port 22 closed.'
 
 fail() {
 	echo "sshd.sh: $1" >&2
 	exit 1
 }
 
+test_sshd() { mkdir -p /run/sshd && /usr/sbin/sshd -t -f $CONFIG; }
+
 install_sshd() {
-	# Debian starts a new sshd on port 22, unless this file exists.
-	echo 'Written by sshd.sh of Seed and Peer, to keep port 22 closed.' >/etc/ssh/sshd_not_to_be_run
+	# These keep debconf from asking questions, and needrestart from restarting services.
+	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+	# Completes an interrupted installation. If this fails, apt may still repair it.
+	dpkg --force-confold --configure -a || :
 	# Another apt may hold the lock of the lists, and the present ones may do.
 	apt-get -q update || :
-	# The variables keep debconf from asking questions, and needrestart from restarting services.
-	DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -qy -o DPkg::Lock::Timeout=120 \
-		--no-install-recommends --no-remove install openssh-server
+	apt-get -qy -o DPkg::Lock::Timeout=120 --no-install-recommends --no-remove \
+		install openssh-server && return
+	# The file would silently stop an sshd that somebody installs later.
+	[ -x /usr/sbin/sshd ] || [ "$(cat $CLOSED)" != "$NOTE" ] || rm $CLOSED
+	exit 1
 }
 
-systemctl cat seedpeer-ssh.socket >/dev/null 2>&1 ||
-	fail 'this machine lacks seedpeer-ssh.socket; upgrade it to Seed and Peer 0.17.0 or later'
 ssh-keygen -lf - <$KEYS >/dev/null || fail "$KEYS has no public key"
-[ -x /usr/sbin/sshd ] || install_sshd
-mkdir -p /run/sshd
-/usr/sbin/sshd -t -f $CONFIG
+if ! systemctl cat seedpeer-ssh.socket >/dev/null 2>&1; then
+	# Other settings must still reach a machine after a rollback. Its next upgrade starts the socket.
+	[ ! -L /etc/systemd/system/sockets.target.wants/seedpeer-ssh.socket ] || exit 0
+	fail 'this machine lacks seedpeer-ssh.socket; upgrade it to Seed and Peer 0.17.0 or later'
+fi
+[ -x /usr/sbin/sshd ] || [ -e $CLOSED ] || echo "$NOTE" >$CLOSED
+# After an interrupted installation, the program exists but does not work.
+[ ! -e $CLOSED ] || test_sshd 2>/dev/null || install_sshd
+test_sshd
 systemctl --quiet enable --now seedpeer-ssh.socket

@@ -4,6 +4,8 @@
 # Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
+SSHD_SCRIPT='sh -e /etc/seedpeer/config.ini.d/.sshd.sh'
+
 # ssh_recipe SELECTION: those lines of the recipe that this script of sed prints.
 ssh_recipe() { recipe 'Logging in with ssh' remote | sed -n "s/shop7/shop17/; $1" | found 'ssh recipe'; }
 
@@ -68,6 +70,15 @@ start_following() {
 	eventually on alpha "grep -q $line ~ann/followed"
 }
 
+# fail_to_deploy: without a public key, and without a source of the package.
+fail_to_deploy() {
+	fails_with 'has no public key; restored' \
+		as_ann "$(ssh_recipe '1,/^seedpeer-deploy push/ { s,~/.ssh/id_ed25519.pub,/etc/hostname,; p }')"
+	on shop17 'mv /etc/apt/sources.list .; : >/etc/apt/sources.list'
+	fails_with 'shop17 .*openssh-server.*; restored' deploy_the_sshd
+	on shop17 'mv sources.list /etc/apt; [ ! -e /etc/ssh/sshd_not_to_be_run ]; [ ! -e /run/seedpeer-ssh ]'
+}
+
 use_ssh_and_scp() {
 	eventually logs_in shop17
 	timed 'ssh and scp' as_ann "$(ssh_recipe '/^ssh .* hostname/p; /^scp /p')"
@@ -113,14 +124,29 @@ survive_a_reboot() {
 	opened_no_port
 }
 
+finish_an_interrupted_installation() {
+	on shop17 "cp /etc/ssh/sshd_not_to_be_run .; dpkg --purge openssh-server; mv sshd_not_to_be_run /etc/ssh
+		dpkg --unpack /opt/apt/openssh-server.deb; $SSHD_SCRIPT"
+	as_ann 'ssh-keygen -R shop17'
+	logs_in shop17
+}
+
 # go_back_and_upgrade: 0.16.0 has neither the units nor `connect`, but must run with the settings.
 go_back_and_upgrade() {
 	local old
 	old=$(released_package 0.16.0)
+	as_ann 'ssh shop17 "/var/lib/dpkg/info/seedpeer.prerm upgrade 0.16.0; sleep 1"'
+	start_following shop17
 	install_package shop17 "$old" 'dpkg -i seedpeer_*.deb'
+	eventually test -e "$WORK/alpha/home/ann/ended"
 	eventually as_ann 'seedpeer-peer query ping --machine shop17'
 	ssh_fails 'Connection closed' 'ssh shop17 true'
-	on shop17 'systemctl is-system-running'
+	on shop17 'systemctl --failed; systemctl is-system-running'
+	as_ann 'printf "[log]\ndata = no\n" >settings/10-all.ini'
+	push settings.target settings/
+	# A machine that never had the sshd must not pretend that it has one.
+	on shop17 "link=/etc/systemd/system/sockets.target.wants/seedpeer-ssh.socket; mv \$link .
+		$SSHD_SCRIPT 2>said && exit 1; grep 'upgrade it' said; mv seedpeer-ssh.socket \$link"
 	install_package shop17 "$package" 'dpkg -i seedpeer_*.deb'
 	eventually logs_in shop17
 	opened_no_port
@@ -168,12 +194,14 @@ purge_the_sshd() {
 
 shells() {
 	open_two_shops
+	fail_to_deploy
 	timed 'the deployment of the sshd' deploy_the_sshd
 	use_ssh_and_scp
 	admit_only_the_keys
 	log_in_from_a_laptop
 	keep_the_own_sshd
 	survive_a_burst
+	finish_an_interrupted_installation
 	survive_a_reboot
 	go_back_and_upgrade
 	upgrade_beside_a_shell
