@@ -4,14 +4,18 @@ import json
 import os
 import pty
 import random
+import re
+import select
 import signal
 import socket
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 import client
 import noise
+import procfs
 import pytest
 import relayed
 from holders import identity_of, start_listed, start_seeds, wait_heard
@@ -21,6 +25,7 @@ from machine_helpers import gather, machine, switch_off, verdicts
 from net import wait_until
 from services import (ListedService, end_stream, open_stream, read_all, refusal_of, start_stream,
                       words)
+from shifted_clock import ShiftedClock
 
 # Several windows of 1 MiB.
 BULK = random.Random(1).randbytes(3 << 20)
@@ -142,13 +147,85 @@ def test_a_failure_at_either_local_end_is_a_cut(net, service):
     shop.wait_status(streams=0, streams_cut=4, streams_ended=0)
 
 
+def test_a_command_that_dies_after_the_end_of_its_input_frees_its_place(net, service):
+    office, shop = start_pair(net, service)
+    command, sock = open_stream(office, service)
+    command.popen.stdin.close()
+    assert read_all(sock) == b""
+    command.kill()
+    shop.wait_status(streams=0, streams_cut=1)
+
+
+def test_a_slow_service_gets_all_its_input_after_the_stream_has_ended(net, service):
+    service.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+    office, shop = start_pair(net, service)
+    command, sock = open_stream(office, service)
+    sock.shutdown(socket.SHUT_WR)
+    command.say(BULK[:12000])
+    command.popen.stdin.close()
+    assert command.wait() == 0
+    shop.wait_status(streams=0)
+    assert read_all(sock) == BULK[:12000]
+
+
+def test_a_silent_caller_is_cut(net, service):
+    start_seeds(net)
+    shop, clock = machine(net, "shop", queries__tty=service.entry), ShiftedClock(net.directory)
+    shop.env = clock.env
+    gather(net, shop)
+    with client.Conn(shop.listen) as caller:
+        assert ask_for_stream(caller, b"\0\0\0\1?") == "ok"
+        sock = service.accept()
+        assert sock.recv(1) == b"?"
+        clock.skip(60)
+        with pytest.raises(ConnectionResetError):
+            read_all(sock)
+    shop.process.wait_log("; cut: the other end was silent")
+
+
+def test_stdin_and_stdout_may_be_non_blocking(net, service):
+    office, _ = start_pair(net, service)
+    (stdin, typed), (shown, stdout) = os.pipe(), os.pipe()
+    for fd in stdin, stdout:
+        os.set_blocking(fd, False)
+    command = start_stream(office, stdin=stdin, stdout=stdout)
+    with ThreadPoolExecutor(1) as pool, service.accept() as sock, open(shown, "rb") as output:
+        pool.submit(sock.sendall, BULK)
+        wait_until(lambda: not select.select([], [stdout], [], 0)[1])
+        for fd in stdin, stdout:
+            os.close(fd)
+        assert output.read(len(BULK)) == BULK
+        os.write(typed, b"late")
+        os.close(typed)
+        assert read_all(sock) == b"late"
+    assert command.wait() == 0
+
+
+def test_a_command_under_nohup_goes_on_ignoring_a_hang_up(net, service):
+    office, _ = start_pair(net, service)
+    office.prefix = [*office.prefix, "nohup"]
+    command, sock = open_stream(office, service)
+    ignored = re.search(r"SigIgn:\s*(\w+)", procfs.read(command.pid, "status"))[1]
+    assert int(ignored, 16) >> (signal.SIGHUP - 1) & 1
+    end_stream(command, sock)
+
+
+def play_command(control, target="shop"):
+    """Returns the socket that the daemon passes for a stream."""
+    request = f"relay connect\ntty\n{target}\n{1 << 50}\nme"
+    control.sendall(json.dumps({"command": request}).encode() + b"\n")
+    _, (passed,), _, _ = socket.recv_fds(control, 1, 1)
+    return socket.socket(fileno=passed)
+
+
+def control_of(host):
+    return connect(host.socket.with_name(f"peer-{host.port}.sock"))
+
+
 def test_input_counts_as_ended_only_on_the_word_of_the_command(net, service):
     office, _ = start_pair(net, service)
-    with connect(office.socket.with_name(f"peer-{office.port}.sock")) as control:
-        request = f"relay connect\ntty\nshop\n{1 << 50}\nme"
-        control.sendall(json.dumps({"command": request}).encode() + b"\n")
-        _, (passed,), _, _ = socket.recv_fds(control, 1, 1)
-        os.close(passed)
+    with control_of(office) as control:
+        play_command(control).close()
         assert json.loads(read_all(control).splitlines()[0])["status"] == 69
     with pytest.raises(ConnectionResetError):
         read_all(service.accept())
@@ -169,6 +246,7 @@ def test_a_chunk_that_is_not_understood_is_a_cut(net, service):
 
 def test_a_stream_survives_a_reload_and_the_hang_up_of_a_logout(net, service):
     office, shop = start_pair(net, service)
+    office.prefix = [*office.prefix, "env", "--default-signal=HUP"]  # pytest may run under nohup
     command, sock = open_stream(office, service)
     shop.reload(queries__date="date")
     sock.sendall(b"!")
@@ -308,6 +386,32 @@ def test_the_17th_stream_is_busy_but_queries_go_on(net, service):
     shop.wait_status(streams=15)
     for stream in *streams, open_stream(office, service):
         end_stream(*stream)
+
+
+def test_streams_are_outside_the_limit_of_connections(net, service):
+    """Without a key, members have no seats, which would hide that."""
+    net.start_seeds(1)
+    office, _ = gather(net, machine(net, "office"),
+                       machine(net, "shop", queries__tty=service.entry, security__insecure="yes",
+                               peer__max_connections=8))
+    for stream in [open_stream(office, service) for _ in range(9)]:
+        end_stream(*stream)
+
+
+@pytest.mark.slow
+def test_a_daemon_opens_256_streams_and_still_serves_commands(net):
+    start_seeds(net)
+    with ListedService(socket.create_server(("127.0.0.1", 0), backlog=300)) as service, \
+            ExitStack() as held:
+        shops = [f"shop{i}" for i in range(16)]
+        office, *_ = gather(net, machine(net, "office"),
+                            *(machine(net, shop, queries__tty=service.entry) for shop in shops))
+        for shop in shops * 16:
+            held.enter_context(play_command(held.enter_context(control_of(office)), shop))
+        assert "too many streams" in refusal_of(office.run(*words(machine="shop0")))
+        assert office.run("query", "ping", "--machine=shop0", "--wait=60").returncode == 0
+        held.close()
+        office.wait_status(streams=0, streams_cut=256)
 
 
 @pytest.mark.sanitize
