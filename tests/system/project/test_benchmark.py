@@ -153,7 +153,8 @@ def test_the_long_line_counts_at_least_one_copy_of_a_backlog(tmp_path):
     assert raw["failures"] == []
     if table[0].note:
         pytest.skip(table[0].note)
-    assert [row.unit for row in table] == ["s", "MB"] and table[1].value > 0.1
+    # 1,000 sales, each over 20 bytes when shaped
+    assert [row.unit for row in table] == ["s", "MB"] and table[1].value > 0.02
 
 
 @pytest.mark.slow
