@@ -65,7 +65,9 @@ def test_a_reinstalled_machine_is_refused_until_it_replaces_the_holder(net):
     (shop.directory / "reserved-names").unlink()
 
     replace(net, "office")
-    assert call(shop) == ["ok"] and ask_price(shop) == OK and not marked(shop)
+    assert ask_price(shop) == OK
+    wait_heard(shop, "office", office)  # a daemon may use its last census until it renews
+    assert call(shop) == ["ok"] and not marked(shop)
     assert confirm(shop, "--all").returncode == 0
     assert shop.ask("to", "holder", "office") == [{"identity": identity_of(office),
                                                    "replaced": True}]
