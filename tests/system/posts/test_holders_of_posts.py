@@ -5,7 +5,7 @@ from holders import (holders, reboot, refusal, reinstall, replace, start_listed,
 from machine_helpers import gather, machine, switch_off
 from net import wait_until
 from post_batches import collected
-from reserved import CONFIRM, new_office, post, wait_trouble
+from reserved import CONFIRM, HANDLERS, new_office, post, wait_trouble
 
 
 def faults(host):
@@ -50,6 +50,17 @@ def test_the_replacement_of_a_sender_counts_before_the_collector_renews(net):
     replace(net, "shop")
     post(shop, "b", *CONFIRM)
     assert collected(office) == ["a", "b"] and not faults(shop)
+
+
+def test_a_rejected_post_that_is_tried_again_keeps_its_sender(net):
+    shop, office = open_pair(net)
+    wait_heard(office, "shop", shop)
+    office.reload(hooks__post_retry_for="1s", **{"queries__post/readings": "sh -c 'exit 65'"})
+    post(shop, "a", *CONFIRM)
+    office.reload(**HANDLERS)
+    assert office.run(*"to posts move readings @rejected readings office".split()).returncode == 0
+    post(office, "b", *CONFIRM)
+    assert collected(office, "machine") == ["shop", "office"]
 
 
 def test_only_posts_under_the_name_of_another_take_the_new_name(net):
