@@ -52,13 +52,61 @@ def test_the_replacement_of_a_sender_counts_before_the_collector_renews(net):
     assert collected(office) == ["a", "b"] and not faults(shop)
 
 
+def set_aside(office, sender, data):
+    office.reload(hooks__post_retry_for="1s", **{"queries__post/readings": "sh -c 'exit 65'"})
+    post(sender, data, *CONFIRM)
+    office.reload(**HANDLERS)
+
+
+def move(host, words):
+    return host.run("to", "posts", "move", *words.split())
+
+
 def test_a_rejected_post_that_is_tried_again_keeps_its_sender(net):
     shop, office = open_pair(net)
     wait_heard(office, "shop", shop)
-    office.reload(hooks__post_retry_for="1s", **{"queries__post/readings": "sh -c 'exit 65'"})
-    post(shop, "a", *CONFIRM)
-    office.reload(**HANDLERS)
-    assert office.run(*"to posts move readings @rejected readings office".split()).returncode == 0
+    set_aside(office, shop, "a")
+    assert move(office, "readings @rejected readings office").returncode == 0
+    post(office, "b", *CONFIRM)
+    assert collected(office, "machine") == ["shop", "office"]
+
+
+def test_only_the_own_rejected_posts_move_to_another_collector(net):
+    """Also if they have waited in an ordinary queue meanwhile."""
+    shop, office = open_pair(net)
+    archive = start_listed(net, machine(net, "archive", **HANDLERS))
+    wait_heard(office, "shop", shop)
+    set_aside(office, office, "own")
+    assert move(office, "readings @rejected readings archive").returncode == 0
+    wait_until(lambda: collected(archive) == ["own"])
+    set_aside(office, office, "first")
+    set_aside(office, shop, "second")
+    refusals = [move(office, "readings @rejected readings archive")]
+    assert move(office, "readings @rejected parked office").returncode == 0
+    refusals.append(move(office, "parked office readings archive"))
+    for done in refusals:
+        assert done.returncode == 1 and b"rejected posts of other machines" in done.stdout
+    assert move(office, "parked office readings office").returncode == 0
+    post(office, "last", *CONFIRM)
+    assert collected(office) == ["first", "second", "last"]
+    assert collected(office, "machine") == ["office", "shop", "office"]
+    assert collected(archive) == ["own"]
+
+
+def test_a_rejected_post_keeps_a_name_that_is_given_away_after_its_move(net):
+    start_seeds(net)
+    shop, office, archive = gather(net, machine(net, "shop"), new_office(net),
+                                   machine(net, "archive", **HANDLERS))
+    set_aside(office, shop, "a")
+    switch_off(net, archive)
+    assert move(office, "readings @rejected readings archive").returncode == 0
+    replace(net, "shop")
+    wait_heard(office, "shop", shop)
+    archive.up()
+    wait_heard(archive, "shop", shop)
+    wait_trouble(office, refusal("shop"))
+    assert not collected(archive)
+    assert move(office, "readings archive readings office").returncode == 0
     post(office, "b", *CONFIRM)
     assert collected(office, "machine") == ["shop", "office"]
 
