@@ -67,6 +67,27 @@ def test_a_machine_without_a_line_is_listed_for_as_long_as_it_renews(net):
     assert outcome(seed) == "lost"
 
 
+@pytest.mark.parametrize("tunnel, checks", [("pings", 3), ("is silent", 1), ("is another's", 1)])
+def test_a_check_is_repeated_while_the_tunnel_is_heard(net, tunnel, checks):
+    """The tunnel accepts no call, which is how an overloaded seed sees a live machine."""
+    seed, = start_seeds(net, **SHORT_START)
+    shop = machine(net, "shop")
+    who = joined(seed)
+    wait_started(seed)
+    shop.kill()
+    with listen(seed, who["address"], who["incarnation"] + (tunnel == "is another's")) as line:
+        assert line.recv()["verdict"] == "ok"
+        wait_until(passed(0.01))  # the seed's clock counts milliseconds
+        report(seed, who)
+
+        def is_lost():
+            if tunnel != "is silent":
+                line.send_bytes(client.frame({"type": "Liveliness", "nonce": 1}))
+            return seed.log_has(r" lost \[febf")
+        wait_until(is_lost, 60)
+    assert seed.log_text().count("not reached: timed out") == checks
+
+
 def test_a_seed_that_has_just_started_waits_for_lines(net):
     seed, = start_seeds(net, seed__verify_reply="1m")
     shop = machine(net, "shop")
