@@ -131,17 +131,22 @@ finish_an_interrupted_installation() {
 	logs_in shop17
 }
 
+# roll_back_from_a_shell: the terminal hangs up on dpkg when the daemon restarts, and must not do so
+# earlier. Like sudo, `su -` hides from the package's scripts that they run in such a shell.
+roll_back_from_a_shell() {
+	install_package shop17 "$(released_package 0.16.0)" :
+	start_following shop17
+	as_ann 'ssh -tt shop17 "su - -c \"dpkg -i seedpeer_*.deb\""' || :
+	eventually test -e "$WORK/alpha/home/ann/ended"
+	eventually on shop17 'dpkg --configure -a'
+	on shop17 'seedpeer-peer --version | grep -F 0.16.0'
+	eventually as_ann 'seedpeer-peer query ping --machine shop17'
+}
+
 # go_back_and_upgrade: 0.16.0 has neither the units nor `connect`, but must run with the settings.
 go_back_and_upgrade() {
-	local old
-	old=$(released_package 0.16.0)
-	as_ann 'ssh shop17 "/var/lib/dpkg/info/seedpeer.prerm upgrade 0.16.0; sleep 1"'
-	start_following shop17
-	install_package shop17 "$old" 'dpkg -i seedpeer_*.deb'
-	eventually test -e "$WORK/alpha/home/ann/ended"
-	eventually as_ann 'seedpeer-peer query ping --machine shop17'
+	roll_back_from_a_shell
 	ssh_fails 'Connection closed' 'ssh shop17 true'
-	on shop17 'systemctl --failed; systemctl is-system-running'
 	as_ann 'printf "[log]\ndata = no\n" >settings/10-all.ini'
 	push settings.target settings/
 	# A machine that never had the sshd must not pretend that it has one.
@@ -150,6 +155,7 @@ go_back_and_upgrade() {
 	install_package shop17 "$package" 'dpkg -i seedpeer_*.deb'
 	eventually logs_in shop17
 	opened_no_port
+	on shop17 'systemctl --failed; systemctl is-system-running'
 }
 
 # upgrade_beside_a_shell: the shell ends, but what it has detached goes on.
