@@ -67,7 +67,8 @@ def test_a_machine_without_a_line_is_listed_for_as_long_as_it_renews(net):
     assert outcome(seed) == "lost"
 
 
-@pytest.mark.parametrize("tunnel, checks", [("pings", 3), ("is silent", 1), ("is another's", 1)])
+@pytest.mark.parametrize("tunnel, checks", [("pings", 3), ("pings once", 2), ("is silent", 1),
+                                            ("is another's", 1)])
 def test_a_check_is_repeated_while_the_tunnel_is_heard(net, tunnel, checks):
     """The tunnel accepts no call, which is how an overloaded seed sees a live machine."""
     seed, = start_seeds(net, **SHORT_START)
@@ -79,10 +80,15 @@ def test_a_check_is_repeated_while_the_tunnel_is_heard(net, tunnel, checks):
         assert line.recv()["verdict"] == "ok"
         wait_until(passed(0.01))  # the seed's clock counts milliseconds
         report(seed, who)
+        ping = client.frame({"type": "Liveliness", "nonce": 1})
+        if tunnel == "pings once":
+            assert line.recv()["type"] == "Ring"
+            wait_until(passed(0.01))
+            line.send_bytes(ping)
 
         def is_lost():
-            if tunnel != "is silent":
-                line.send_bytes(client.frame({"type": "Liveliness", "nonce": 1}))
+            if tunnel in ("pings", "is another's"):
+                line.send_bytes(ping)
             return seed.log_has(r" lost \[febf")
         wait_until(is_lost, 60)
     assert seed.log_text().count("not reached: timed out") == checks

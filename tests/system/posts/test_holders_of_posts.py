@@ -93,6 +93,45 @@ def test_only_the_own_rejected_posts_move_to_another_collector(net):
     assert collected(archive) == ["own"]
 
 
+def test_a_large_rejected_post_at_the_front_prevents_the_move(net):
+    shop, office = open_pair(net)
+    start_listed(net, machine(net, "archive", **HANDLERS))
+    wait_heard(office, "shop", shop)
+    set_aside(office, shop, "x" * 50000)
+    set_aside(office, office, "own")
+    office.restart()
+    assert move(office, "readings @rejected readings archive").returncode == 1
+    assert move(office, "readings @rejected readings office").returncode == 0
+    post(office, "last", *CONFIRM)
+    assert collected(office) == ["x" * 50000, "own", "last"]
+    assert collected(office, "machine") == ["shop", "office", "office"]
+
+
+def test_a_rejected_post_that_has_been_handled_prevents_no_move(net):
+    shop, office = open_pair(net)
+    archive = start_listed(net, machine(net, "archive", **HANDLERS))
+    wait_heard(office, "shop", shop)
+    set_aside(office, shop, "a")
+    assert move(office, "readings @rejected readings office").returncode == 0
+    post(office, "b", *CONFIRM)
+    office.reload(hooks__post_retry_for="1h", **{"queries__post/readings": "false"})
+    post(office, "stuck")
+    assert move(office, "readings office readings archive").returncode == 0
+    wait_until(lambda: collected(archive) == ["stuck"])
+
+
+def test_the_own_posts_under_the_name_of_another_move_to_another_collector(net):
+    shop, office = open_pair(net)
+    archive = start_listed(net, machine(net, "archive", **HANDLERS))
+    switch_off(net, office)
+    till = start_listed(net, machine(net, "till", peer__name="shop"))
+    post(till, "misnamed")
+    till.restart(peer__name="till")
+    wait_heard(till, "shop", shop)
+    assert move(till, "readings office readings archive").returncode == 0
+    wait_until(lambda: collected(archive, "machine") == ["till"])
+
+
 def test_a_rejected_post_keeps_a_name_that_is_given_away_after_its_move(net):
     start_seeds(net)
     shop, office, archive = gather(net, machine(net, "shop"), new_office(net),
