@@ -20,6 +20,16 @@ fail() {
 
 test_sshd() { mkdir -p /run/sshd && /usr/sbin/sshd -t -f $CONFIG; }
 
+apt_install() {
+	# An edited ssh_config would make dpkg ask, and fail halfway.
+	apt-get -qy -o DPkg::Lock::Timeout=120 -o DPkg::Options::=--force-confold \
+		--no-install-recommends --no-remove "$@" install openssh-server
+}
+
+close_port() {
+	[ -x /usr/sbin/sshd ] || [ -e $CLOSED ] || echo "$NOTE" >$CLOSED || { rm -f $CLOSED && false; }
+}
+
 install_sshd() {
 	# These keep debconf from asking questions, and needrestart from restarting services.
 	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
@@ -27,10 +37,11 @@ install_sshd() {
 	dpkg --force-confold --configure -a || :
 	# Another apt may hold the lock of the lists, and the present ones may do.
 	apt-get -q update || :
-	apt-get -qy -o DPkg::Lock::Timeout=120 --no-install-recommends --no-remove \
-		install openssh-server && return
+	# Wait for the lock and the download first: meanwhile, a timeout may kill this script, or
+	# another apt may install the machine's own sshd.
+	apt_install --download-only && close_port && apt_install && return
 	# The file would silently stop an sshd that somebody installs later.
-	[ -x /usr/sbin/sshd ] || [ "$(cat $CLOSED)" != "$NOTE" ] || rm $CLOSED
+	[ -x /usr/sbin/sshd ] || ! grep -qsxF "$NOTE" $CLOSED || rm $CLOSED
 	exit 1
 }
 
@@ -40,8 +51,9 @@ if ! systemctl cat seedpeer-ssh.socket >/dev/null 2>&1; then
 	[ ! -L /etc/systemd/system/sockets.target.wants/seedpeer-ssh.socket ] || exit 0
 	fail 'this machine lacks seedpeer-ssh.socket; upgrade it to Seed and Peer 0.17.0 or later'
 fi
-[ -x /usr/sbin/sshd ] || [ -e $CLOSED ] || echo "$NOTE" >$CLOSED
 # After an interrupted installation, the program exists but does not work.
-[ ! -e $CLOSED ] || test_sshd 2>/dev/null || install_sshd
+if [ ! -x /usr/sbin/sshd ] || { [ -e $CLOSED ] && ! test_sshd 2>/dev/null; }; then
+	install_sshd
+fi
 test_sshd
 systemctl --quiet enable --now seedpeer-ssh.socket
