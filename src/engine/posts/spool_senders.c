@@ -34,6 +34,13 @@ const char *spool_sender_of(const struct member *me, const struct spool_row *r)
 	return r->sender;
 }
 
+bool spool_may_use_name(const struct member *me, const char *name)
+{
+	return me->signer == NULL ||
+	       name_check(member_holders(me), name, me->signer->key, NULL) !=
+		       NAME_UNPROVEN;
+}
+
 bool spool_has_foreign_post(const struct member *me, struct small_db *d,
 			    long long seq)
 {
@@ -42,7 +49,7 @@ bool spool_has_foreign_post(const struct member *me, struct small_db *d,
 	struct spool_row r;
 
 	while (!is_found && spool_row_next(d, select, &r))
-		is_found = is_rejected(&r) && belongs_to_another(me, r.sender);
+		is_found = is_rejected(&r) && !spool_may_use_name(me, r.sender);
 	(void)small_db_finish(d, select);
 	return is_found;
 }

@@ -17,6 +17,9 @@ struct member;
 long long spool_rejected_key(const struct post_entry *p);
 /* `me` is the machine that sends the post. If it is NULL, the name stays. */
 const char *spool_sender_of(const struct member *me, const struct spool_row *r);
+/* Returns whether a collector would let `me` use this name, by the holders and
+ * by reserved-names. */
+bool spool_may_use_name(const struct member *me, const char *name);
 /* Returns whether a row after `seq` is a rejected post whose sender's name
  * belongs to another machine. No other collector would take it from `me`. */
 bool spool_has_foreign_post(const struct member *me, struct small_db *d,

@@ -5,7 +5,7 @@ from holders import (holders, reboot, refusal, reinstall, replace, start_listed,
 from machine_helpers import gather, machine, switch_off
 from net import wait_until
 from post_batches import collected
-from reserved import CONFIRM, HANDLERS, new_office, post, wait_trouble
+from reserved import CONFIRM, HANDLERS, line_of, new_office, post, reserve, wait_trouble
 
 
 def faults(host):
@@ -130,6 +130,27 @@ def test_the_own_posts_under_the_name_of_another_move_to_another_collector(net):
     wait_heard(till, "shop", shop)
     assert move(till, "readings office readings archive").returncode == 0
     wait_until(lambda: collected(archive, "machine") == ["till"])
+
+
+def test_a_rejected_post_under_a_reserved_name_stays_on_its_collector(net):
+    start_seeds(net)
+    shop, office, _ = gather(net, machine(net, "shop"), new_office(net),
+                             machine(net, "archive", **HANDLERS))
+    reserve(office, line_of(shop))
+    set_aside(office, shop, "a")
+    done = move(office, "readings @rejected readings archive")
+    assert done.returncode == 1 and b"rejected posts of other machines" in done.stdout
+
+
+def test_a_replaced_collector_moves_no_rejected_post_to_its_successor(net):
+    shop, office = open_pair(net)
+    wait_heard(office, "shop", shop)
+    set_aside(office, shop, "a")
+    twin = start_listed(net, new_office(net, "twin"))
+    replace(net, "office", twin.ask("to", "identity")[0]["key"])
+    wait_heard(office, "office", twin)
+    done = move(office, "readings @rejected readings office")
+    assert done.returncode == 1 and b"rejected posts of other machines" in done.stdout
 
 
 def test_a_rejected_post_keeps_a_name_that_is_given_away_after_its_move(net):
