@@ -21,7 +21,7 @@ opened_no_port() {
 	on shop17 '! journalctl -b | grep -F "Server listening on"'
 }
 
-logs_in() { as_ann "ssh $1 hostname" | grep -x "$1"; }
+ssh_reaches() { as_ann "ssh $1 hostname" | grep -x "$1"; }
 
 # ssh_fails PATTERN COMMAND: ann's ssh or scp gives up, and says this.
 ssh_fails() { ! as_ann "$2" && grep -q "$1" "$WORK/said"; }
@@ -42,7 +42,7 @@ remove_openssh_server() {
 		journalctl --rotate --vacuum-time=1us --quiet'
 }
 
-open_two_shops() {
+open_shops_for_ssh() {
 	local host
 	new_machines alpha
 	install_package alpha "$package"
@@ -80,7 +80,7 @@ fail_to_deploy() {
 }
 
 use_ssh_and_scp() {
-	eventually logs_in shop17
+	eventually ssh_reaches shop17
 	timed 'ssh and scp' as_ann "$(ssh_recipe '/^ssh .* hostname/p; /^scp /p')"
 	cmp "$WORK"/{alpha/home/ann,shop17/usr/lib}/os-release
 	as_ann 'head -c 20M /dev/urandom >big; scp big shop17:; scp shop17:big back; cmp big back
@@ -105,22 +105,22 @@ log_in_from_a_laptop() {
 
 # keep_the_own_sshd: stopping that one removes /run/sshd, which ours needs too.
 keep_the_own_sshd() {
-	logs_in shop18
+	ssh_reaches shop18
 	on shop18 '[ ! -e /etc/ssh/sshd_not_to_be_run ]'
 	on alpha 'ssh shop18 true'
 	on shop18 'systemctl stop ssh; [ ! -e /run/sshd ]'
-	logs_in shop18
+	ssh_reaches shop18
 }
 
 survive_a_burst() {
 	on shop17 'for i in {1..250}; do socat -u /dev/null UNIX:/run/seedpeer-ssh || :; done 2>/dev/null'
-	eventually logs_in shop17
+	eventually ssh_reaches shop17
 }
 
 survive_a_reboot() {
 	shut_down shop17
 	boot shop17
-	eventually logs_in shop17
+	eventually ssh_reaches shop17
 	opened_no_port
 }
 
@@ -128,7 +128,7 @@ finish_an_interrupted_installation() {
 	on shop17 "cp /etc/ssh/sshd_not_to_be_run .; dpkg --purge openssh-server; mv sshd_not_to_be_run /etc/ssh
 		dpkg --unpack /opt/apt/openssh-server.deb; $SSHD_SCRIPT"
 	as_ann 'ssh-keygen -R shop17'
-	logs_in shop17
+	ssh_reaches shop17
 }
 
 # roll_back_from_a_shell: the terminal hangs up on dpkg when the daemon restarts, and must not do so
@@ -153,7 +153,7 @@ go_back_and_upgrade() {
 	on shop17 "link=/etc/systemd/system/sockets.target.wants/seedpeer-ssh.socket; mv \$link .
 		$SSHD_SCRIPT 2>said && exit 1; grep 'upgrade it' said; mv seedpeer-ssh.socket \$link"
 	install_package shop17 "$package" 'dpkg -i seedpeer_*.deb'
-	eventually logs_in shop17
+	eventually ssh_reaches shop17
 	opened_no_port
 	on shop17 'systemctl --failed; systemctl is-system-running'
 }
@@ -164,7 +164,7 @@ upgrade_beside_a_shell() {
 	start_following shop17
 	install_package shop17 "$package" 'dpkg -i seedpeer_*.deb'
 	eventually test -e "$WORK/alpha/home/ann/ended"
-	eventually logs_in shop17
+	eventually ssh_reaches shop17
 	on shop17 'pgrep -xf "sleep 601"; systemctl is-system-running'
 }
 
@@ -187,7 +187,7 @@ end_the_access() {
 	is_shut_out
 	as_ann 'rm settings/10-all.ini'
 	deploy_the_sshd
-	eventually logs_in shop17
+	eventually ssh_reaches shop17
 	start_following shop17
 	as_ann "$(ssh_recipe '/--remove/p')"
 	is_shut_out
@@ -199,7 +199,7 @@ purge_the_sshd() {
 }
 
 shells() {
-	open_two_shops
+	open_shops_for_ssh
 	fail_to_deploy
 	timed 'the deployment of the sshd' deploy_the_sshd
 	use_ssh_and_scp

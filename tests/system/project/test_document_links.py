@@ -15,6 +15,7 @@ UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))"
 OUTPUT_OR_SETTING = re.compile(r'    (peer: |\{"|\d{4}-\d\d-|\w+  |[\w/]+ = )')
 REFERENCE = {"protocol", "rules", "formats", "results", "development", "metrics"}
 USER_PAGES = [page for page in sorted((ROOT / "docs").rglob("*.md")) if page.stem not in REFERENCE]
+SCENARIOS = [ROOT / "scripts/systemd.sh", *ROOT.glob("tests/soak/containers/*.sh")]
 
 
 def prose(page):
@@ -122,12 +123,19 @@ def test_indented_and_fenced_lines_are_code(tmp_path):
 def test_the_systemd_scenarios_name_sections_that_exist():
     """They run only in a soak, so a moved section would otherwise be noticed late."""
     lookup = re.compile(r"\b(?:section|documented|shown|saved|merged) ([a-z/]+) ('.*?'|[A-Z]\w+)")
-    scripts = [ROOT / "scripts/systemd.sh", *ROOT.glob("tests/soak/containers/*.sh")]
-    named = {(page, heading.strip("'")) for script in scripts
+    named = {(page, heading.strip("'")) for script in SCENARIOS
              for page, heading in lookup.findall(script.read_text())}
     assert ("operating", "2. Create the network") in named
     assert not [(page, heading) for page, heading in named
                 if not re.search(f"(?m)^#+ {heading}$", prose(ROOT / f"docs/{page}.md"))]
+
+
+def test_no_two_functions_of_the_systemd_scenarios_share_a_name():
+    """One shell reads them all, so the later function would replace the earlier."""
+    names = [name for script in SCENARIOS
+             for name in re.findall(r"(?m)^(\w+)\(\)", script.read_text())]
+    assert "eventually" in names
+    assert not {name for name in names if names.count(name) > 1}
 
 
 def test_the_pages_for_users_have_the_names_of_the_package():
