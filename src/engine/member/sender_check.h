@@ -1,4 +1,4 @@
-/* Checks the name under which another machine sends to this one (R33). */
+/* Checks the name under which a machine sends, also this one (R33). */
 #ifndef MEMBER_SENDER_CHECK_H
 #define MEMBER_SENDER_CHECK_H
 

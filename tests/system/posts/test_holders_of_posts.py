@@ -52,6 +52,17 @@ def test_the_replacement_of_a_sender_counts_before_the_collector_renews(net):
     assert collected(office) == ["a", "b"] and not faults(shop)
 
 
+def test_a_replaced_machine_finds_no_fault_before_it_renews(net):
+    start_seeds(net, period="1h")
+    no_retries = {f"overlay__{key}": "1h" for key in ("repair_first", "repair", "repair_max")}
+    shop = start_listed(net, machine(net, "shop", **no_retries))
+    replace(net, "shop")
+    reinstall(net, shop)
+    wait_until(lambda: shop.run("to", "check-names").returncode == 1)
+    replace(net, "shop")
+    wait_until(lambda: shop.run("to", "check-names").returncode == 0, 15)
+
+
 def set_aside(office, sender, data):
     office.reload(hooks__post_retry_for="1s", **{"queries__post/readings": "sh -c 'exit 65'"})
     post(sender, data, *CONFIRM)
