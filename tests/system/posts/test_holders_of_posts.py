@@ -165,16 +165,16 @@ def test_a_replaced_collector_moves_no_rejected_post_to_its_successor(net):
 
 
 def test_a_rejected_post_keeps_a_name_that_is_given_away_after_its_move(net):
+    """The archive gets its handler only once both ends know the holder."""
     start_seeds(net)
     shop, office, archive = gather(net, machine(net, "shop"), new_office(net),
-                                   machine(net, "archive", **HANDLERS))
+                                   machine(net, "archive"))
     set_aside(office, shop, "a")
-    switch_off(net, archive)
     assert move(office, "readings @rejected readings archive").returncode == 0
     replace(net, "shop")
-    wait_heard(office, "shop", shop)
-    archive.up()
-    wait_heard(archive, "shop", shop)
+    for host in office, archive:
+        wait_heard(host, "shop", shop)
+    archive.restart(**HANDLERS)
     wait_trouble(office, refusal("shop"))
     assert not collected(archive)
     assert move(office, "readings archive readings office").returncode == 0
