@@ -7,6 +7,9 @@ from net import wait_until
 from post_batches import collected
 from reserved import CONFIRM, HANDLERS, line_of, new_office, post, reserve, wait_trouble
 
+# A daemon with too few neighbors would otherwise keep asking the seeds, and so hear the holders.
+NO_RETRIES = {f"overlay__{key}": "1h" for key in ("repair_first", "repair", "repair_max")}
+
 
 def faults(host):
     return " ".join(str(finding) for finding in host.diagnosis("names")
@@ -54,13 +57,28 @@ def test_the_replacement_of_a_sender_counts_before_the_collector_renews(net):
 
 def test_a_replaced_machine_finds_no_fault_before_it_renews(net):
     start_seeds(net, period="1h")
-    no_retries = {f"overlay__{key}": "1h" for key in ("repair_first", "repair", "repair_max")}
-    shop = start_listed(net, machine(net, "shop", **no_retries))
+    shop = start_listed(net, machine(net, "shop", **NO_RETRIES))
     replace(net, "shop")
     reinstall(net, shop)
     wait_until(lambda: shop.run("to", "check-names").returncode == 1)
     replace(net, "shop")
     wait_until(lambda: shop.run("to", "check-names").returncode == 0, 15)
+
+
+def test_a_collector_without_holders_asks_for_them_also_after_doctor(net):
+    seed, = start_seeds(net, period="1h")
+    shop, office = gather(net, machine(net, "shop", **NO_RETRIES),
+                          machine(net, "office", **HANDLERS, **NO_RETRIES))
+    replace(net, "shop")
+    reinstall(net, shop).wait_status(machines=2)
+    office.down()
+    (office.directory / "state/names").unlink()
+    seed.kill()
+    assert office.up().run("to", "check-names").returncode == 0
+    net.seed(0)
+    post(shop, "a")
+    wait_until(lambda: collected(office) or refusal("shop") in str(shop.ask("to", "posts")), 60)
+    assert not collected(office)
 
 
 def set_aside(office, sender, data):
@@ -161,7 +179,10 @@ def test_a_replaced_collector_moves_no_rejected_post_to_its_successor(net):
     replace(net, "office", twin.ask("to", "identity")[0]["key"])
     wait_heard(office, "office", twin)
     done = move(office, "readings @rejected readings office")
-    assert done.returncode == 1 and b"rejected posts of other machines" in done.stdout
+    assert done.returncode == 1 and b"rename it" in done.stdout
+    office.restart(peer__name="old")
+    wait_until(lambda: move(office, "readings @rejected readings old").returncode == 0)
+    wait_until(lambda: collected(office, "machine") == ["shop"])
 
 
 def test_a_rejected_post_keeps_a_name_that_is_given_away_after_its_move(net):
