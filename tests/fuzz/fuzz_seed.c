@@ -786,6 +786,13 @@ void relay_carry(struct relay *r, const struct config *config, struct conn *c,
 	fail_msg("a connection without the key reached the relay");
 }
 
+int64_t relay_heard_ms(struct relay *r, const struct identity *id)
+{
+	(void)r;
+	(void)id;
+	return 0;
+}
+
 void notice_file_send(struct notice_file *f, struct talk *t,
 		      const struct addr *who, uint64_t after,
 		      int64_t timeout_ms)
