@@ -18,6 +18,10 @@ void post_queue_remove(struct post_queues *all, struct post_queue *q)
 bool post_queue_must_yield(const struct post_queue *q);
 /* Returns whether any other queue is sending a backlog. */
 bool post_queue_shares_link(const struct post_queue *q);
+/* Returns the shortest round trip of `q` and of the backlogs for its machine. A
+ * queue that connects beside a backlog takes that one's queueing delay for
+ * distance, and its window would then add to the delay and starve the other. */
+int64_t post_queue_round_trip_ms(const struct post_queue *q);
 /* Returns whether another queue has met a new incarnation of the collector
  * since `q` last asked it. The collector may have been restored, so an idle
  * queue asks for its mark while it still keeps what may be lacking. */

@@ -42,6 +42,26 @@ TEST(a_queue_shares_the_link_with_an_earlier_or_later_backlog)
 	assert_false(post_queue_shares_link(&first));
 }
 
+TEST(backlogs_for_one_machine_share_their_shortest_round_trip)
+{
+	static struct post_queues all;
+	static struct post_queue late = { .all = &all, .rtt_ms = 1000 },
+				 early = { .all = &all, .next = &late };
+
+	all.first = &early;
+	early.outcome = late.outcome = POST_ANSWERED;
+	early.at.last.bytes = late.at.last.bytes = POST_WINDOW_FIRST;
+	assert_int_equal(post_queue_round_trip_ms(&late), 1000);
+	early.rtt_ms = 650;
+	assert_int_equal(post_queue_round_trip_ms(&late), 650);
+	assert_int_equal(post_queue_round_trip_ms(&early), 650);
+	early.at.handled.bytes = 1; /* its figure may now grow old */
+	assert_int_equal(post_queue_round_trip_ms(&late), 1000);
+	early.at.handled.bytes = 0;
+	memcpy(early.spool.id.machine, "depot", sizeof "depot");
+	assert_int_equal(post_queue_round_trip_ms(&late), 1000);
+}
+
 TEST(a_new_incarnation_makes_the_other_queues_of_its_collector_ask_once)
 {
 	static struct post_queues all;
