@@ -2,6 +2,7 @@
 
 import json
 
+import client
 import pytest
 from journal_host import JournalHost
 from net import wait_until
@@ -17,6 +18,14 @@ def machine(net, name, kind=JournalHost, **settings):
 
 def is_listed(net, address):
     return 2 * sum(address in listed for listed in net.lists()) > len(net.seeds)
+
+
+def claims_unique(address):
+    """Whether that daemon tells its callers that no other has its name."""
+    with client.Conn(address) as conn:
+        conn.send_bytes(client.frame({"type": "Liveliness", "nonce": 1, "queries": True,
+                                      "keeps": True}))
+        return "unique" in conn.recv().fields
 
 
 def gather(net, *hosts, machines=None):

@@ -8,7 +8,7 @@ import sys
 import pytest
 from api_host import ApiHost
 from exclusion import ExclusionSite, next_second
-from machine_helpers import gather, is_listed, machine, ping, switch_off
+from machine_helpers import claims_unique, gather, is_listed, machine, ping, switch_off
 from net import BIN, SLOW, freeze, wait_until
 from post_batches import collected
 from reserved import (CONFIRM, HANDLERS, STRANGER, ask_price, line_of, new_office, post, reserve,
@@ -73,6 +73,7 @@ def test_the_winner_is_dialed_without_the_seeds_until_it_loses_its_line(net, pai
     seed = net.processes[0]
     reserve(shop, line_of(office))
     twin = start_listed(net, new_office(net, "twin"))
+    wait_until(lambda: not claims_unique(office.listen))  # until then, no call needs a winner
     assert call(shop) == call(shop) == ["ok"]
     freeze(seed.pid)
     answers = call(shop)

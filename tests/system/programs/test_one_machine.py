@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import client
 import pytest
-from machine_helpers import gather, machine, ping, switch_off
+from machine_helpers import claims_unique, gather, machine, ping, switch_off
 from net import PEER, holds, wait_until, within
 from proxy import Proxy
 
@@ -361,11 +361,6 @@ def kept(office):
         assert (offer["unique"], offer["about"]) == (True, "office")
         assert verdict(conn) == "ok"
         yield conn
-
-
-def claims_unique(address):
-    with client.Conn(address) as conn:
-        return "unique" in send(conn, "Liveliness", nonce=1, queries=True, keeps=True).fields
 
 
 def says_farewell(conn):
