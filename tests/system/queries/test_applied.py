@@ -55,6 +55,8 @@ def test_patterns_report_the_worst_key_and_each_must_match(net, has_key):
         1, f"b  {b.listen}  failed (status 1)  app.2\n")
     assert run("--applied", "app.1", "app.3").texts()[0] == 0
     (b.directory / "broken").unlink()
+    # The failed hook is repeated, and would otherwise be the one that is held.
+    wait_until(lambda: run("--applied", "app.>").texts()[0] == 0)
     release = hold(b)
     assert a.run("--put", "app.3", "new").returncode == 0
     wait_began(b, "app.3=new")
