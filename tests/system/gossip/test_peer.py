@@ -282,12 +282,12 @@ def slow_clock(net):
 
 
 @pytest.fixture
-def follower(net, slow_clock):
+def follower(net, slow_clock, request):
     """As in `tail -F log | peer --send`: its one neighbor, and the publisher."""
     net.start_seeds(1)
     neighbor = net.peer("--receive", settings=DIALED, wait=True)
-    sender = net.peer("--send", "--wait", "1h", settings=PATIENT, stdin=subprocess.PIPE,
-                      env=slow_clock.env, expect=None)
+    sender = net.peer("--send", "--wait", "1h", *getattr(request, "param", []), settings=PATIENT,
+                      stdin=subprocess.PIPE, env=slow_clock.env, expect=None)
     sender.say("first\n")
     wait_until(lambda: neighbor.lines() == [b"first"])
     return neighbor, sender
@@ -306,6 +306,8 @@ def test_who_publishes_says_that_nobody_took_the_last_lines(follower):
     assert sender.err().endswith(" unconfirmed: no neighbor said that it has all messages\n")
 
 
+# Without --receive, it first gives the pipe's writer 5 s, which the slow clock would make 50 s.
+@pytest.mark.parametrize("follower", [["--receive"]], indirect=True, ids=["receive"])
 def test_who_publishes_waits_a_moment_for_a_slow_neighbor(follower, slow_clock):
     neighbor, sender = follower
     neighbor.send_signal(signal.SIGSTOP)
