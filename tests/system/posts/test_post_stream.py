@@ -4,6 +4,7 @@ import base64
 import errno
 import resource
 import signal
+import time
 
 import noise
 import pytest
@@ -141,7 +142,9 @@ def backlog(net):
         yield shop.up(), fake
 
 
-def test_a_backlog_on_a_full_line_sends_ahead_before_its_batches_are_full(net):
+@pytest.fixture
+def full_line(net):
+    """Like `backlog`, but TCP seems to see 150 ms of queueing."""
     net.start_seeds(1)
     shop, office = gather(net, machine(net, "shop"), machine(net, "office"))
     switch_off(net, office)
@@ -150,8 +153,27 @@ def test_a_backlog_on_a_full_line_sends_ahead_before_its_batches_are_full(net):
     shop.env = {**preloaded("distance_shim", shop.directory), "ROUND_TRIP_MS": "150"}
     with FakeOffice(office.listen) as fake:
         fake.greeting_delay = 0.05
-        shop.up()
-        assert len(answer_until_ahead(fake.accept()).marks) < 64 * 1024 // len(BACKLOG[0])
+        yield shop.up(), fake
+
+
+def test_a_backlog_on_a_full_line_sends_ahead_before_its_batches_are_full(full_line):
+    _, office = full_line
+    assert len(answer_until_ahead(office.accept()).marks) < 64 * 1024 // len(BACKLOG[0])
+
+
+def test_a_later_backlog_does_not_take_queueing_for_distance(full_line):
+    shop, office = full_line
+    answer_until_ahead(office.accept())
+    office.greeting_delay = 1
+    done = shop.run("post", "sales", "--machine=office", input=as_input(bulk(400, 200)))
+    assert done.returncode == 0
+    conn = office.accept()
+    batches = [read_batch(conn)]
+    for _ in range(4):  # the invariants then also see a delay that the window ignores
+        time.sleep(office.greeting_delay)
+        send(conn, batches[-1].marks[-1])
+        batches.append(read_batch(conn))
+    assert len(batches[1].marks) < len(batches[0].marks)
 
 
 @pytest.mark.sanitize
