@@ -7,6 +7,7 @@ and `end_round`, for checks that need a settled fleet.
 """
 
 import collections
+import contextlib
 import dataclasses
 import hashlib
 import itertools
@@ -373,10 +374,18 @@ class Reports(Work):
             yield from (f"reports for {collector}: {text}"
                         for text in self.folder_problems(collector))
 
+    def read_losses(self, collector):
+        """Returns all lines that .lost has had. The operator takes that file away, because
+        `doctor` fails until then."""
+        disk = collector.disk.path
+        with contextlib.suppress(FileNotFoundError):
+            (disk / "reports/.lost").rename(disk / f"lost-{next(self.numbers)}")
+        return [line for path in disk.glob("lost-*") for line in path.read_text().splitlines()]
+
     def folder_problems(self, collector):
         """Only a restore may lose a file: that of its sender, or, with a line in .lost, that of
         its collector."""
-        sent, losses = self.sent[collector], collector.lines("disk/reports/.lost")
+        sent, losses = self.sent[collector], self.read_losses(collector)
         stored = file_posts.contents(collector.disk.path / "reports")
         for name, digest in stored.items():
             if name not in sent or is_refused(sent[name][1]):
