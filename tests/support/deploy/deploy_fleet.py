@@ -136,9 +136,9 @@ class DeployFleet:
         path.chmod(0o644)
         return path
 
-    def push(self, *words, key=None):
+    def push(self, *words, key=None, **how):
         return Outcome(self.first.deploy("push", "--json", "--sign", key or self.key,
-                                         "--wait", 60 * SLOW, *words))
+                                         "--wait", 60 * SLOW, *words, **how))
 
     def run(self, command, *words, key=None, **how):
         return Outcome(self.first.deploy("run", command, "--json", "--sign", key or self.key,

@@ -155,7 +155,8 @@ def test_a_download_after_the_trial_extends_the_wait(net):
         source.write_bytes(os.urandom(int(6e6 * scale)))
         run("ip link set lo mtu 1500".split())
         run("tc qdisc add dev lo root tbf rate 2mbit burst 3000 limit 16000".split())
-        fleet.push(fleet.target("app"), source, "--wait", 12 * scale).expect("0 applied applied")
+        fleet.push(fleet.target("app"), source, "--wait", 12 * scale,
+                   timeout=20 * scale).expect("0 applied applied")
         run("tc qdisc del dev lo root".split())
 
 
