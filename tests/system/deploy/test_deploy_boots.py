@@ -77,6 +77,7 @@ def test_the_folders_that_forget_are_named_until_they_last(net, configuration):
         words = alpha.stored("machine")["board"].split()
         return "forgets" in words if configuration else "," in words[4]
     wait_until(has_report)
+    wait_until(lambda: "," in alpha.stored("machine")["alpha"].split()[4], what="two signers")
     site.wait_applied()
     if configuration:
         assert_refusal(site.rekey(key=bob), "board does not list this signer under * in the image")
