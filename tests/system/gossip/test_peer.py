@@ -317,7 +317,7 @@ def test_who_publishes_waits_a_moment_for_a_slow_neighbor(follower, slow_clock):
         sender.send_signal(signal.SIGTERM)
         wait_until(lambda: sender.try_neighbors() is None, what="it stops: nobody can ask it")
         neighbor.send_signal(signal.SIGCONT)
-        assert sender.wait() == 0
+        assert sender.wait() == 0, sender.err()
     assert sender.err() == ""
     wait_until(lambda: len(neighbor.lines()) == 61)
 

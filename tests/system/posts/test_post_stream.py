@@ -173,7 +173,20 @@ def test_a_later_backlog_does_not_take_queueing_for_distance(full_line):
         time.sleep(office.greeting_delay)
         send(conn, batches[-1].marks[-1])
         batches.append(read_batch(conn))
-    assert len(batches[1].marks) < len(batches[0].marks)
+    assert len(batches[1].marks) < len(batches[0].marks) / 2
+
+
+def test_a_lone_backlog_repeats_nothing_after_its_route_has_grown(full_line):
+    """The invariants check that its own round trip excludes the delay that its window ignores."""
+    _, office = full_line
+    conn = office.accept()
+    batches = [read_batch(conn)]
+    for delay in 0, 1, 1, 1, 1, 1, 1:
+        time.sleep(delay)
+        send(conn, batches[-1].marks[-1])
+        batches.append(read_batch(conn))
+    marks = [mark for batch in batches for mark in batch.marks]
+    assert len(set(marks)) == len(marks)
 
 
 @pytest.mark.sanitize
