@@ -193,6 +193,15 @@ TEST(the_delay_of_other_traffic_causes_no_split)
 	assert_int_equal(post_window_batch_bytes(&w), 40000);
 }
 
+TEST(an_ignored_delay_lengthens_only_a_known_round_trip)
+{
+	struct post_window w = { .limit = 40000, .foreign_ms = 100 };
+	struct post_trip unknown = { .took_ms = 800 };
+
+	assert_int_equal(post_window_route_ms(&w, SATURATED), 650);
+	assert_int_equal(post_window_route_ms(&w, unknown), 0);
+}
+
 TEST(another_backlog_prevents_the_split)
 {
 	struct post_window w = window_after(40000, SATURATED, true);
