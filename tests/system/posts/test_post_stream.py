@@ -11,7 +11,7 @@ import pytest
 import relayed
 from fixtures import preloaded
 from journal_host import bulk
-from machine_helpers import as_input, gather, machine, switch_off
+from machine_helpers import as_input, claims_unique, gather, machine, switch_off
 from net import wait_until
 from post_batches import MAY_WAIT, OLDEST, batch, collected, post_id
 from post_stream import FakeOffice, answer_until_ahead, open_stream, read_answer, read_batch, send
@@ -187,6 +187,23 @@ def test_a_lone_backlog_repeats_nothing_after_its_route_has_grown(full_line):
         batches.append(read_batch(conn))
     marks = [mark for batch in batches for mark in batch.marks]
     assert len(set(marks)) == len(marks)
+
+
+def test_a_backlog_arrives_whole_after_a_namesake_ends_its_connection(net):
+    """The invariants check that it then offers no round trip, despite an ignored delay."""
+    net.start_seeds(1)
+    shop, office = machine(net, "shop"), new_office(net, "gate5")
+    (office.directory / "handler").write_text(f"sleep 0.5; {HANDLER}")
+    shop.env = {**preloaded("distance_shim", shop.directory), "ROUND_TRIP_MS": "150"}
+    gather(net, shop, office)
+    lines = bulk(200, 200)
+    post(shop, lines)
+    wait_until(lambda: len(calls(office)) == 5, 30)
+    net.peer("--receive", settings={"peer.name": "office"}, wait=True)
+    wait_until(lambda: not claims_unique(office.listen))
+    (office.directory / "gate5").unlink()
+    post(shop, ["last"], "--confirm")
+    assert collected(office) == [*lines, "last"]
 
 
 @pytest.mark.sanitize
