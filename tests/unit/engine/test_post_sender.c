@@ -55,6 +55,9 @@ TEST(backlogs_for_one_machine_share_their_shortest_round_trip)
 	early.rtt_ms = 650;
 	assert_int_equal(post_queue_round_trip_ms(&late), 650);
 	assert_int_equal(post_queue_round_trip_ms(&early), 650);
+	early.rtt_ms = 1200; /* an older queue can connect later */
+	assert_int_equal(post_queue_round_trip_ms(&early), 1000);
+	early.rtt_ms = 650;
 	early.at.handled.bytes = 1; /* its figure may now grow old */
 	assert_int_equal(post_queue_round_trip_ms(&late), 1000);
 	early.at.handled.bytes = 0;
