@@ -20,7 +20,8 @@ bool post_queue_must_yield(const struct post_queue *q);
 bool post_queue_shares_link(const struct post_queue *q);
 /* Returns the shortest round trip of `q` and of the backlogs for its machine. A
  * queue that connects beside a backlog takes that one's queueing delay for
- * distance, and its window would then add to the delay and starve the other. */
+ * distance, and its window would then add to the delay and starve the other.
+ * Returns 0 if the round trip of `q` is unknown. */
 int64_t post_queue_round_trip_ms(const struct post_queue *q);
 /* Returns whether another queue has met a new incarnation of the collector
  * since `q` last asked it. The collector may have been restored, so an idle
