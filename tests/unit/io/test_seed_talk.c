@@ -41,6 +41,20 @@ enum err __wrap_talk_hail(struct talk *t, const struct greeting *g, size_t nth,
 	return __real_talk_hail(t, g, nth, deadline_ms);
 }
 
+static struct addr relay_target;
+static int64_t relayed_ms; /* when the latest search for a relay has ended */
+
+/* Takes a moment, and then connects to relay_target. */
+enum err __wrap_relay_search(struct talk *t, struct keys *, const struct addr *,
+			     struct addr *, struct waker *w, int64_t);
+enum err __wrap_relay_search(struct talk *t, struct keys *, const struct addr *,
+			     struct addr *, struct waker *w, int64_t)
+{
+	(void)poll(NULL, 0, 20);
+	relayed_ms = clock_ms();
+	return talk_open(t, NULL, &relay_target, w, SOON);
+}
+
 struct fixture {
 	char room[ROOM_MAX];
 	struct greeting greeting;
@@ -173,6 +187,19 @@ FIXTURE_TEST(a_proxy_before_the_seeds_is_before_every_other_machine)
 	assert_int_equal(ask(f, &f->a, 1300, 650), 650);
 	assert_int_equal(dial(f, elsewhere), TALK_ROUNDS * 650);
 	assert_int_equal(dial(f, local_addr(ADDR_V4)), 0);
+}
+
+FIXTURE_TEST(the_search_for_a_relay_takes_no_time_from_the_handshake)
+{
+	static const char text[] = "[febf:1:2:3::]:4000";
+	struct addr relayed;
+
+	assert_true(addr_parse(text, strlen(text), &relayed));
+	f->greeting.role = CHANNEL_TO_PEER;
+	relay_target = local_addr(ADDR_V4);
+	relay_target.port = f->a.port;
+	(void)dial(f, relayed);
+	assert_compare(hail_end_ms, >=, relayed_ms + PATIENCE_MS);
 }
 
 FIXTURE_TEST(a_seed_that_stalls_once_is_near)
