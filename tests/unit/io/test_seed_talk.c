@@ -11,6 +11,7 @@
 #define KEY "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=\n"
 #define HURRIED_MS 1999
 #define NO_REPLY (-1)
+#define RELAY_FAR_MS 1000
 
 /* The delays of the handshake and of the reply, as the kernel reports them. */
 static int64_t delays[2];
@@ -50,9 +51,13 @@ enum err __wrap_relay_search(struct talk *t, struct keys *, const struct addr *,
 enum err __wrap_relay_search(struct talk *t, struct keys *, const struct addr *,
 			     struct addr *, struct waker *w, int64_t)
 {
+	enum err e;
+
 	(void)poll(NULL, 0, 20);
+	e = talk_open(t, NULL, &relay_target, w, SOON);
+	t->far_ms = RELAY_FAR_MS;
 	relayed_ms = clock_ms();
-	return talk_open(t, NULL, &relay_target, w, SOON);
+	return e;
 }
 
 struct fixture {
@@ -189,17 +194,36 @@ FIXTURE_TEST(a_proxy_before_the_seeds_is_before_every_other_machine)
 	assert_int_equal(dial(f, local_addr(ADDR_V4)), 0);
 }
 
+/* Dials through a seed, and checks the deadline of the handshake. The dial may
+ * fail after that, because `answer` does not name its address. */
+static void expect_timeout_from_relay(struct fixture *f, struct addr to)
+{
+	int64_t timeout_ms = PATIENCE_MS + RELAY_FAR_MS;
+	struct dialing d = { &f->greeting, &to, .within_ms = PATIENCE_MS };
+	struct talk t;
+	pthread_t thread;
+
+	f->greeting.role = CHANNEL_TO_PEER;
+	relay_target = local_addr(ADDR_V4);
+	relay_target.port = to.port = f->a.port;
+	assert_ok(thread_start(&thread, answer, f, "member"));
+	if (dial_open(&t, &d) == ERR_OK)
+		talk_close(&t);
+	thread_join(thread);
+	assert_int_equal(d.route, ROUTE_SEED);
+	assert_compare(hail_end_ms, >=, relayed_ms + timeout_ms);
+	assert_compare(hail_end_ms, <=, clock_ms() + timeout_ms);
+}
+
 FIXTURE_TEST(the_search_for_a_relay_takes_no_time_from_the_handshake)
 {
 	static const char text[] = "[febf:1:2:3::]:4000";
 	struct addr relayed;
 
 	assert_true(addr_parse(text, strlen(text), &relayed));
-	f->greeting.role = CHANNEL_TO_PEER;
-	relay_target = local_addr(ADDR_V4);
-	relay_target.port = f->a.port;
-	(void)dial(f, relayed);
-	assert_compare(hail_end_ms, >=, relayed_ms + PATIENCE_MS);
+	expect_timeout_from_relay(f, relayed);
+	/* A direct address that fails, because the listener has only IPv4. */
+	expect_timeout_from_relay(f, (struct addr){ .family = ADDR_V6 });
 }
 
 FIXTURE_TEST(a_seed_that_stalls_once_is_near)
