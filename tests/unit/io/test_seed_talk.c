@@ -60,6 +60,23 @@ enum err __wrap_relay_search(struct talk *t, struct keys *, const struct addr *,
 	return e;
 }
 
+static int64_t connecting_ms; /* when the latest direct connect has begun */
+
+enum err __real_talk_open_from(struct talk *t, const struct greeting *g,
+			       const struct addr *from, const struct addr *to,
+			       struct waker *w, int64_t deadline_ms);
+enum err __wrap_talk_open_from(struct talk *t, const struct greeting *g,
+			       const struct addr *from, const struct addr *to,
+			       struct waker *w, int64_t deadline_ms);
+enum err __wrap_talk_open_from(struct talk *t, const struct greeting *g,
+			       const struct addr *from, const struct addr *to,
+			       struct waker *w, int64_t deadline_ms)
+{
+	connecting_ms = clock_ms();
+	(void)poll(NULL, 0, 20);
+	return __real_talk_open_from(t, g, from, to, w, deadline_ms);
+}
+
 struct fixture {
 	char room[ROOM_MAX];
 	struct greeting greeting;
@@ -224,6 +241,33 @@ FIXTURE_TEST(the_search_for_a_relay_takes_no_time_from_the_handshake)
 	expect_timeout_from_relay(f, relayed);
 	/* A direct address that fails, because the listener has only IPv4. */
 	expect_timeout_from_relay(f, (struct addr){ .family = ADDR_V6 });
+}
+
+FIXTURE_TEST(a_direct_connect_and_its_handshake_share_one_timeout)
+{
+	(void)dial(f, local_addr(ADDR_V4));
+	assert_compare(hail_end_ms, <=, connecting_ms + PATIENCE_MS);
+}
+
+FIXTURE_TEST(a_handshake_in_the_lan_has_a_short_timeout)
+{
+	uint8_t id[ADDR_RELAYED_BYTES] = { 1 };
+	struct lan_route r = { addr_relayed(id, 4000), local_addr(ADDR_V4) };
+	struct dialing d = { &f->greeting, &r.member,
+			     .within_ms = PATIENCE_MS };
+	int64_t began_ms = clock_ms();
+	struct talk t;
+	pthread_t thread;
+
+	f->greeting.role = CHANNEL_TO_PEER;
+	r.local.port = f->a.port;
+	relays_note_lan(keys_relays(f->greeting.keys), r);
+	relay_target = r.member; /* which cannot be dialed */
+	assert_ok(thread_start(&thread, answer, f, "member"));
+	assert_int_not_equal(dial_open(&t, &d), ERR_OK);
+	thread_join(thread);
+	assert_compare(hail_end_ms, >, began_ms);
+	assert_compare(hail_end_ms, <, began_ms + PATIENCE_MS);
 }
 
 FIXTURE_TEST(a_seed_that_stalls_once_is_near)
