@@ -3,7 +3,6 @@
 import contextlib
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import sys
@@ -17,7 +16,7 @@ from hosts import ROUTER, run
 from local_host import LIBRARY_CHAT
 from machine_helpers import needs_root
 from name_server import NXDOMAIN, SERVFAIL, SILENT, NameServer
-from net import BIN, wait_until, within
+from net import BIN, freeze, wait_until, within
 from timers import DIALED
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -168,7 +167,7 @@ def test_a_silent_proxy_is_bypassed_and_a_frozen_member_costs_one_timeout(net, n
         edge.configure({"overlay.dial_timeout": "1h"})
         assert edge.command("query", "ping", "--wait=1h").wait() == 0
     run(["nft", "delete", "table", "ip", "proxy"])
-    delta.process.send_signal(signal.SIGSTOP)
+    freeze(delta.process.pid)
     with within(11):
         assert b"unreachable" in edge.run("query", "ping", "--wait=6").stdout
 
