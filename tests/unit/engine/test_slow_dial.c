@@ -2,20 +2,24 @@
 #include "engine/member/dialer.h"
 #include "io/os/pool.h"
 #include "io/transport/dial.h"
+#include "io/transport/distance.h"
 #include "map/ask.h"
 
 #include "sockets.h"
 
 static int64_t timeout_ms, dialed_ms, request_end_ms;
 
-/* Takes a moment, and then connects without a handshake. */
+/* Connects without a handshake, and takes a moment. */
 enum err __wrap_dial_open(struct talk *t, struct dialing *d);
 enum err __wrap_dial_open(struct talk *t, struct dialing *d)
 {
+	enum err e = talk_open(t, NULL, d->to, NULL, SOON);
+
 	(void)poll(NULL, 0, 20);
+	t->far_ms = TALK_FAR_MS; /* the talk adds this, not its caller */
 	timeout_ms = d->within_ms;
 	dialed_ms = clock_ms();
-	return talk_open(t, NULL, d->to, NULL, SOON);
+	return e;
 }
 
 enum err __wrap_talk_send(struct talk *, const struct message *, int64_t);
@@ -84,6 +88,7 @@ FIXTURE_TEST(the_maps_request_has_its_whole_timeout)
 	struct question q = { .from = &(struct addr){ 0 },
 			      .what = &(struct msg_look){ 0 } };
 
+	distance_note(300);
 	answer_release(ask_peer(&q, &f->to));
 	expect_whole_timeout();
 }
