@@ -10,7 +10,7 @@ import os
 import pytest
 from net import wait_until
 
-TESTS_AT_ONCE = 5  # one of them may use three lanes, and other files use a few
+TESTS_AT_ONCE = 4  # one may use three lanes and another two, which leaves one for other files
 
 
 @pytest.fixture(autouse=True)

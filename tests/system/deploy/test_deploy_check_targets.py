@@ -18,4 +18,4 @@ def test_each_target_with_a_problem_has_a_line(net):
     outcome = Outcome(fleet.first.deploy("check", "--json"))
     assert outcome.status == 1
     assert [(row["target"], row["result"]) for row in outcome.rows] == [
-        ("cache", "failed"), ("db", "failed"), ("web", "unhealthy")]
+        ("cache", "failed"), ("db", "failed"), ("web", "unhealthy")], outcome.stderr
