@@ -1,7 +1,7 @@
-"""Limits how many tests of one file run at once.
+"""Limits how many tests run at once, among all files that import `turn`.
 
 Machines of one name in one network namespace share eight lanes for `deploy run`, and eight for
-`deploy check`, even if they belong to different tests."""
+`deploy check`, even if they belong to different tests. A failed push takes a lane of `run` too."""
 
 import contextlib
 import fcntl
@@ -10,11 +10,11 @@ import os
 import pytest
 from net import wait_until
 
-TESTS_AT_ONCE = 4  # one may use three lanes and another two, which leaves one for other files
+TESTS_AT_ONCE = 4  # they use at most 3 + 2 + 1 + 1 lanes, which leaves one for other files
 
 
 @pytest.fixture(autouse=True)
-def turn(request, tmp_path):
+def turn(tmp_path):
     def take(file):
         with contextlib.suppress(BlockingIOError):
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -23,7 +23,7 @@ def turn(request, tmp_path):
 
     shared = tmp_path.parents["PYTEST_XDIST_WORKER" in os.environ]
     with contextlib.ExitStack() as stack:
-        files = [stack.enter_context(open(shared / f"{request.path.stem}.{i}.lock", "w"))
+        files = [stack.enter_context(open(shared / f"lanes.{i}.lock", "w"))
                  for i in range(TESTS_AT_ONCE)]
-        wait_until(lambda: any(map(take, files)), 300, "another test of this file ends")
+        wait_until(lambda: any(map(take, files)), 300, "another test with lanes ends")
         yield

@@ -3,6 +3,7 @@
 import pytest
 from deploy_fleet import Outcome
 from deploy_solo import Solo
+from lanes import turn  # noqa: F401
 
 
 @pytest.mark.slow

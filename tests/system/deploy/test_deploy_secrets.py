@@ -14,6 +14,7 @@ from deploy_fleet import Outcome
 from deploy_operator import finish, signal_family
 from deploy_solo import Release, Solo, entry, folder, public
 from exclusion import ExclusionSite, assert_refusal
+from lanes import turn  # noqa: F401
 from machine_helpers import needs_root
 from net import SEED, wait_until
 from procfs import children, family
