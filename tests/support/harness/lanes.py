@@ -1,7 +1,7 @@
 """Limits how many tests run at once, among all files that import `turn`.
 
 Machines of one name in one network namespace share eight lanes for `deploy run`, and eight for
-`deploy check`, even if they belong to different tests. A failed push takes a lane of `run` too."""
+`deploy check`, even if they belong to different tests. A failed push can take a lane of `run`."""
 
 import contextlib
 import fcntl
@@ -25,5 +25,8 @@ def turn(tmp_path):
     with contextlib.ExitStack() as stack:
         files = [stack.enter_context(open(shared / f"lanes.{i}.lock", "w"))
                  for i in range(TESTS_AT_ONCE)]
-        wait_until(lambda: any(map(take, files)), 300, "another test with lanes ends")
+        # Without a queue, a worker that frees a turn takes it again before any waiter looks.
+        with open(shared / "lanes.queue.lock", "w") as queue:
+            fcntl.flock(queue, fcntl.LOCK_EX)
+            wait_until(lambda: any(map(take, files)), 300, "another test with lanes ends")
         yield
