@@ -138,6 +138,18 @@ int console_stuck_files(void *ctx, const struct prompt_request *q,
 	return EXIT_DONE;
 }
 
+int console_newer_values(void *ctx, const struct prompt_request *q,
+			 struct buf *b)
+{
+	struct values *values = ((struct peer *)ctx)->run.member.values;
+
+	(void)q;
+	if (values != nullptr)
+		values_describe_newer(values, b);
+	buf_char(b, '\n');
+	return EXIT_DONE;
+}
+
 int console_moved_files(void *ctx, const struct prompt_request *q,
 			struct buf *b)
 {
@@ -256,6 +268,21 @@ static int rerun_messages(struct peer *p, bool json, struct buf *b)
 			  "longer stored: %llu\n",
 		(unsigned long long)r.queued, (unsigned long long)r.gone);
 	return r.gone == 0 ? EXIT_DONE : EXIT_FAILED;
+}
+
+int console_complete(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	struct values *values = ((struct peer *)ctx)->run.member.values;
+
+	if (values == nullptr || !values_complete(values))
+		return prompt_fail(b, EXIT_FAILED,
+				   "this needs a full member's daemon, whose "
+				   "table has refused no values");
+	if (!wait_until_saved(values, values_serial(values)))
+		return prompt_fail(b, EXIT_UNREACHABLE,
+				   "unconfirmed: the disk fails");
+	buf_str(b, q->json ? "{}\n" : "the table is complete\n");
+	return EXIT_DONE;
 }
 
 int console_rerun(void *ctx, const struct prompt_request *q, struct buf *b)

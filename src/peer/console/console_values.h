@@ -8,6 +8,11 @@
 int console_put(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_delete(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_rerun(void *ctx, const struct prompt_request *q, struct buf *b);
+int console_complete(void *ctx, const struct prompt_request *q, struct buf *b);
+/* Prints one line for --doctor, about the values that this edge has newer than
+ * its full member. */
+int console_newer_values(void *ctx, const struct prompt_request *q,
+			 struct buf *b);
 int console_values(void *ctx, const struct prompt_request *q, struct buf *b);
 /* Prints one line for --doctor, with some of the keys for which the value hook
  * has failed. */

@@ -70,8 +70,8 @@ static void *dial(void *arg)
 {
 	struct fixture *f = arg;
 
-	f->e = greeting_dial(&f->dialer, 0, f->fd[0], &f->near.channel,
-			     &f->greeted, SOON);
+	f->e = greeting_dial(&f->dialer, 0, f->fd[0], &(struct addr){},
+			     &f->near.channel, &f->greeted, SOON);
 	return NULL;
 }
 
@@ -149,7 +149,8 @@ static enum err dial_page(const struct greeting *g, size_t bytes)
 	tcp_pair(ADDR_V4, fd);
 	assert_ok(sock_send(fd[1], page, bytes, SOON));
 	assert_int_equal(shutdown(fd[1], SHUT_WR), 0);
-	e = greeting_dial(g, 0, fd[0], &channel, &greeted, SOON);
+	e = greeting_dial(g, 0, fd[0], &(struct addr){}, &channel, &greeted,
+			  SOON);
 	close_pair(fd);
 	return e;
 }

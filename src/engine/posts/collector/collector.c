@@ -461,6 +461,13 @@ static bool accepts_sender(const struct batch_job *v)
 	const char *key = x->talk->proven.key;
 	SCOPED_BUF why = {};
 
+	if (x->talk->channel.bond.side == EDGE_OTHER &&
+	    !edge_has_name(&x->talk->channel.bond, v->batch.machine,
+			   strlen(v->batch.machine))) {
+		buf_str(&x->end.errors,
+			"an edge posts only under its own name");
+		return false;
+	}
 	if (x->me->signer != nullptr && strcmp(key, x->me->signer->key) == 0)
 		return true;
 	if (sender_may_use_name(x->me, v->batch.machine, key, &why))
