@@ -28,9 +28,6 @@ struct notice_head {
 	size_t bytes; /* the length of the header's text */
 };
 
-/* Derives from a network key its pass, the key with which a notice is fetched.
- * The pass does not reveal the network key. */
-struct member_key notice_pass_of(const struct member_key *key);
 /* Parses the header at the start of `text`. On failure it returns false, and
  * zeroes *out. */
 bool notice_head_parse(const char *text, struct notice_head *out);

@@ -145,7 +145,7 @@ static inline struct key_notice notice_from(const struct notice_spec *spec)
 		if (*at == ' ')
 			continue;
 		key = network_key(*at);
-		n.head.passes[n.head.pass_count++] = notice_pass_of(&key);
+		n.head.passes[n.head.pass_count++] = key_pass_of(&key);
 	}
 	parse_entries(spec->excluded, &n.excluded);
 	parse_entries(spec->stay, &n.machines);

@@ -14,7 +14,7 @@
 
 static struct member_key key_of(uint8_t byte)
 {
-	struct member_key k;
+	struct member_key k = {};
 
 	memset(k.secret, byte, sizeof k.secret);
 	k.id = key_id_of(k.secret);
@@ -149,7 +149,7 @@ FIXTURE_TEST(a_seed_without_a_file_answers_the_pass_of_its_key)
 	struct member_key key = key_of(1);
 
 	start(f, NULL);
-	assert_ok(ask(f, notice_pass_of(&key), 0));
+	assert_ok(ask(f, key_pass_of(&key), 0));
 	assert_int_equal(ask(f, key, 0), ERR_KEY);
 	assert_int_equal(f->got.len, 0);
 }

@@ -36,7 +36,7 @@ struct fixture {
 
 static struct member_key make_key(uint8_t fill)
 {
-	struct member_key k;
+	struct member_key k = {};
 
 	memset(k.secret, fill, sizeof k.secret);
 	k.id = key_id_of(k.secret);
