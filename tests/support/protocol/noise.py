@@ -2,6 +2,7 @@
 libsodium's X25519 and ChaCha20 with the daemons.
 
     make_key(), key_id()    a key as it stands in a key file; what it is called
+    EdgeKey                 the key of one edge, which serves wherever a key does
     Keyed                   a socket that greets, seals and opens
 """
 
@@ -37,6 +38,22 @@ def key_id(key):
 def pass_of(key):
     return base64.b64encode(hashlib.blake2b(b"pass", key=secret_of(key), digest_size=32).digest()
                             ).decode()
+
+
+def edge_id(name):
+    return hashlib.blake2b(name.encode(), digest_size=16).digest()[:6]
+
+
+class EdgeKey(str):
+    """`line` is its line in a key file, and `hello_id` names the edge in a handshake."""
+
+    def __new__(cls, network_key, name):
+        secret = hashlib.blake2b(b"edge " + edge_id(name), key=secret_of(network_key),
+                                 digest_size=32).digest()
+        key = super().__new__(cls, base64.b64encode(secret).decode())
+        key.hello_id = b"\xed\x6e" + edge_id(name)
+        key.line = f"{key} edge {name} {pass_of(network_key)}"
+        return key
 
 
 # --- X25519 (RFC 7748) ---------------------------------------------------------
@@ -119,7 +136,7 @@ class Handshake:
     """Of who dials."""
 
     def __init__(self, key, role):
-        self.hello = MAGIC + bytes([1, 1, role, 0]) + key_id(key)
+        self.hello = MAGIC + bytes([1, 1, role, 0]) + getattr(key, "hello_id", key_id(key))
         self.hash = self.chain = NAME.ljust(64, b"\0")
         self._mix_hash(self.hello)
         self.chain, extra, temp = _hkdf(self.chain, secret_of(key), 3)
