@@ -211,7 +211,7 @@ static void deliver(struct sim *s, uint32_t peer, const struct slice *v,
 static void mix_effect(struct sim *s, uint32_t peer, const struct effect *e)
 {
 	sim_mix(s, (uint64_t)peer << 32 | (uint64_t)e->kind << 24 |
-			   (uint64_t)e->link << 16 | (uint64_t)e->links);
+			   (uint64_t)e->link << 16 | e->links);
 	sim_mix(s, (uint64_t)sim_now(s) << 24 ^ e->conn);
 	if (e->kind == EF_SEED)
 		sim_mix(s, e->seed.seed << 8 | (unsigned)e->seed.question);

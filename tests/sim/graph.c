@@ -69,7 +69,7 @@ struct degrees graph_degrees(const struct sim *s)
 
 	for (uint32_t i = 0; i < s->peers.alive_n; i++) {
 		const struct peer *p = &s->peers.v[s->peers.alive[i]];
-		unsigned n = (unsigned)__builtin_popcountg(p->links);
+		unsigned n = (unsigned)__builtin_popcount(p->links);
 
 		sum += n;
 		if (n > d.max)

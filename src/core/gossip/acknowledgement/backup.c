@@ -196,7 +196,7 @@ static void push_missing(struct step *s, uint8_t slot, const struct range *v)
 	for (; count > 0 && rest.first <= rest.last && left.messages > 0 &&
 	       left.bytes > 0;
 	     rest.first += count)
-		count = gossip_resend(s, link_bit(slot), r, &rest, &left);
+		count = gossip_resend(s, slot_set_of(slot), r, &rest, &left);
 	s->g->links[slot].backup_pushed = rest.first - 1;
 }
 

@@ -52,7 +52,8 @@ unsigned tree_load(const struct step *s, uint8_t slot);
 
 /* --- send.c: sending messages on links ------------------------------------ */
 
-/* Returns the links that are up and not congested. */
+/* Returns the neighbors that may be sent and told of messages: those that are
+ * not congested. An edge has none. */
 link_set tree_usable(const struct step *s);
 /* Returns how many ms to wait for an announced message before requesting it
  * (TO1 in docs/rules.md). */
@@ -60,6 +61,9 @@ int64_t pull_ask_after(const struct neighbors *n);
 /* Sends the messages on these links. */
 void gossip_send(struct step *s, link_set to, const struct slice *v,
 		 uint8_t flags, uint8_t hops);
+/* Like gossip_send, for any links to neighbors and edges. */
+void gossip_send_to_set(struct step *s, struct slot_set to,
+			const struct slice *v, uint8_t flags, uint8_t hops);
 /* The limits of one retransmission. */
 struct budget {
 	uint64_t messages, bytes;
@@ -71,8 +75,9 @@ struct slice gossip_slice_within_budget(const struct stored *e, uint64_t first,
 /* Resends the leading messages of *what that are in one store entry, and
  * deducts them from *left. Returns their number, or 0 if the first is not
  * stored. */
-uint64_t gossip_resend(struct step *s, link_set to, const struct origin *r,
-		       const struct span *what, struct budget *left);
+uint64_t gossip_resend(struct step *s, struct slot_set to,
+		       const struct origin *r, const struct span *what,
+		       struct budget *left);
 /* Requests an EV_DRAINED for when the link's outbox is nearly empty. */
 void gossip_watch(struct step *s, uint8_t slot);
 

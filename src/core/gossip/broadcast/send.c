@@ -8,7 +8,7 @@
 
 link_set tree_usable(const struct step *s)
 {
-	return (link_set)(s->n->up & ~s->g->behind);
+	return s->n->is_edge ? 0 : (link_set)(s->n->up & ~s->g->behind);
 }
 
 /* The wait must exceed a round trip, or messages in flight would be requested.
@@ -31,18 +31,24 @@ int64_t pull_ask_after(const struct neighbors *n)
 	return rtt < c->ask_max_ms ? rtt : c->ask_max_ms;
 }
 
-void gossip_send(struct step *s, link_set to, const struct slice *v,
-		 uint8_t flags, uint8_t hops)
+void gossip_send_to_set(struct step *s, struct slot_set to,
+			const struct slice *v, uint8_t flags, uint8_t hops)
 {
 	struct effect *e;
 
-	if (to == 0)
+	if (slot_set_is_empty(&to))
 		return;
 	e = effects_add(s->out, EF_SEND);
-	e->links = to;
+	effect_address(e, to);
 	e->send.v = *v;
 	e->send.flags = flags;
 	e->send.hops = hops;
+}
+
+void gossip_send(struct step *s, link_set to, const struct slice *v,
+		 uint8_t flags, uint8_t hops)
+{
+	gossip_send_to_set(s, slot_set_of_links(to), v, flags, hops);
 }
 
 struct slice gossip_slice_within_budget(const struct stored *e, uint64_t first,
@@ -61,8 +67,9 @@ struct slice gossip_slice_within_budget(const struct stored *e, uint64_t first,
 	return v;
 }
 
-uint64_t gossip_resend(struct step *s, link_set to, const struct origin *r,
-		       const struct span *what, struct budget *left)
+uint64_t gossip_resend(struct step *s, struct slot_set to,
+		       const struct origin *r, const struct span *what,
+		       struct budget *left)
 {
 	const struct stored *e = store_find(r, what->first);
 	struct slice v;
@@ -71,7 +78,7 @@ uint64_t gossip_resend(struct step *s, link_set to, const struct origin *r,
 		return 0;
 	v = gossip_slice_within_budget(e, what->first, what->last, left);
 	if (v.last >= v.first)
-		gossip_send(s, to, &v, FRAME_RECOVERY, e->came.hops);
+		gossip_send_to_set(s, to, &v, FRAME_RECOVERY, e->came.hops);
 	return v.last + 1 - v.first;
 }
 

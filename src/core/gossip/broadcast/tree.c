@@ -11,9 +11,10 @@
 /* A copy flagged as a recovery is one if we asked so lately. */
 #define ANSWER_MEMORY_MS 60000
 
+/* An edge is sent everything, whatever it grafts or prunes (R35). */
 static bool grows(const struct neighbors *n)
 {
-	return n->config->gossip.tree;
+	return n->config->gossip.tree && !n->is_edge;
 }
 
 /* Links on which a run may become eager. */

@@ -71,17 +71,21 @@ void settled_waive(struct step *s, uint8_t slot)
 {
 	struct origin *r;
 
+	if (is_edge_slot(slot))
+		return;
 	for (r = s->g->origins.table; r != NULL; r = r->hh.next)
 		r->neighbor_has[slot] = ranges_newest(&r->held);
 }
 
 /* Without neighbors whoever comes first is one. And those who still keep it for
- * us are to be told first: what is claimed should be held. */
+ * us are to be told first: what is claimed should be held. Edges do not say
+ * what they have. */
 static bool is_settled(const struct step *s, const struct stored *e)
 {
 	const struct neighbors *n = s->n;
 
-	if (n->up == 0 || (e->run->pinned && links_witnesses(n) == 0) ||
+	if (n->up == 0 || n->stats.edges > 0 ||
+	    (e->run->pinned && links_witnesses(n) == 0) ||
 	    (e->run->own && e->v.last > e->run->acked) ||
 	    e->v.last > e->run->told || e->place > s->g->settling.read_to ||
 	    s->now < s->g->settling.keep_until_ms)
