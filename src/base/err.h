@@ -39,7 +39,9 @@
 	X(OTHER_MEMBER, "another member answers there") \
 	X(NO_ROUTE, "no route from this host") \
 	X(NO_SEED, "a login page or another program answers") \
-	X(MISLED, "no seed answers at its new address")
+	X(MISLED, "no seed answers at its new address") \
+	X(FORBIDDEN, "a frame that no edge may send") \
+	X(READ_ONLY, "this machine is an edge, so it cannot publish; use post")
 
 enum err {
 #define ERR_ENUM(name, text) ERR_##name,

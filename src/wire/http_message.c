@@ -9,6 +9,7 @@
 
 #define FROM "Seedpeer-From"
 #define KEY "Seedpeer-Key"
+#define EDGE "Seedpeer-Edge"
 #define WITHIN "Seedpeer-Within-Ms"
 #define NO_CANCEL "Seedpeer-No-Cancel"
 #define LENGTH "Content-Length"
@@ -61,6 +62,8 @@ static bool read_header(struct plain_text line, struct http_message *m)
 		m->from = value;
 	if (ascii_casecmp(name, KEY) == 0)
 		m->key = value;
+	if (ascii_casecmp(name, EDGE) == 0)
+		m->edge = value;
 	if (ascii_casecmp(name, NO_CANCEL) == 0)
 		m->time.no_cancel = true;
 	if (ascii_casecmp(name, WITHIN) == 0)
@@ -171,18 +174,20 @@ static void add_body(struct buf *out, struct bytes data)
 	buf_add(out, data.at, data.n);
 }
 
-void http_message_add_query(struct buf *out, const char *name, const char *from,
-			    const char *key, struct http_time time,
-			    struct bytes data)
+void http_message_add_query(struct buf *out, const char *name,
+			    const struct http_asker *asker,
+			    struct http_time time, struct bytes data)
 {
 	buf_fmt(out,
 		"POST /%s HTTP/1.1\r\nHost: localhost\r\n"
 		"Connection: close\r\n" FROM ": %s\r\n" WITHIN ": %llu\r\n",
-		name, from, (unsigned long long)time.within_ms);
+		name, asker->from, (unsigned long long)time.within_ms);
 	if (time.no_cancel)
 		buf_str(out, NO_CANCEL ": yes\r\n");
-	if (*key != '\0')
-		buf_fmt(out, KEY ": %s\r\n", key);
+	if (*asker->key != '\0')
+		buf_fmt(out, KEY ": %s\r\n", asker->key);
+	if (*asker->edge != '\0')
+		buf_fmt(out, EDGE ": %s\r\n", asker->edge);
 	add_body(out, data);
 }
 

@@ -20,12 +20,17 @@ struct http_time {
 	bool no_cancel;
 };
 
-/* A parsed HTTP header. `from` and `key` point into the parsed text. */
+/* Who has sent a query. `key` and `edge` are empty if it has proven none. */
+struct http_asker {
+	const char *from, *key, *edge;
+};
+
+/* A parsed HTTP header. `from`, `key` and `edge` point into the parsed text. */
 struct http_message {
 	size_t head_bytes, body_bytes;
 	unsigned status; /* the HTTP status code; 0 in a request */
 	bool chunked;    /* chunked transfer encoding; ignore body_bytes */
-	struct plain_text from, key;
+	struct plain_text from, key, edge;
 	struct http_time time;
 };
 
@@ -47,9 +52,9 @@ struct http_chunks {
  * last chunk, without waiting for trailers. Returns ERR_NOT_FOUND if the caller
  * must append more input and call again, and ERR_SYNTAX for bad input. */
 [[nodiscard]] enum err http_chunks_decode(struct http_chunks *c, struct buf *b);
-void http_message_add_query(struct buf *out, const char *name, const char *from,
-			    const char *key, struct http_time time,
-			    struct bytes data);
+void http_message_add_query(struct buf *out, const char *name,
+			    const struct http_asker *asker,
+			    struct http_time time, struct bytes data);
 void http_message_add_answer(struct buf *out, bool ok, struct bytes data);
 
 #endif

@@ -68,7 +68,8 @@ void forget_missed(const struct member *me, const struct config_seed *seed,
 		   const struct member_list *machines, struct waker *w)
 {
 	enum exchange_state x = hub_value_outlook(me->hub, DISK_NONE).exchange;
-	bool going = x == EXCHANGE_DONE || x == EXCHANGE_NONE;
+	bool going = (x == EXCHANGE_DONE || x == EXCHANGE_NONE) &&
+		     !keys_are_edge(me->to_seeds.keys);
 
 	for (size_t i = 0; going && i < machines->n; i++) {
 		struct about a = about_split(machines->v[i].about);

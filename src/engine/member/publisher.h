@@ -29,6 +29,12 @@ static inline struct line publisher_line(const struct msg_message *m)
 			      .time_ms = m->ttl_ms != 0 ? m->time_ms : 0 };
 }
 
+/* Counts and logs that a program on this edge has tried to publish. */
+void publisher_note_refusal(struct member *me);
+/* On an edge, notes a refusal and returns ERR_READ_ONLY, as each function that
+ * publishes does. */
+enum err MUST_CHECK publisher_check(struct member *me);
+
 /* *said is the message. ERR_TOO_LONG: more than [gossip] max_data.
  * ERR_STOPPED: not sent, the peer is ending. ERR_FULL: see publisher_is_full.
  * ERR_NOMEM. wait: as long as neighbors are far behind, at most [gossip]

@@ -42,6 +42,30 @@ void reject_note_at(struct rejects *r, enum reject_reason reason,
 			  "%s: %s", reasons[reason], detail);
 }
 
+void reject_edge(struct rejects *r, const struct edge_bond *b,
+		 const struct addr *who, const char *detail)
+{
+	struct addr edge = edge_address(&b->id);
+
+	reject_note(r, REJECT_EDGE, b->side == EDGE_OTHER ? &edge : who, detail);
+}
+
+void reject_edge_talk(struct rejects *r, const struct addr *who,
+		      const struct talk *t)
+{
+	if (t->turned_away == ERR_FORBIDDEN)
+		reject_edge(r, &t->channel.bond, who, t->why);
+}
+
+uint64_t reject_count_if_recent(const struct rejects *r,
+				enum reject_reason reason, int64_t within_ms)
+{
+	const struct reject_counter *c = &r->by[reason];
+
+	return clock_ms() - c->window * REJECT_WINDOW_MS <= within_ms ? c->count
+								      : 0;
+}
+
 void reject_talk(struct rejects *r, const struct addr *who,
 		 const struct talk *t, enum err e, bool first)
 {

@@ -43,7 +43,10 @@
 	X(THREADS, "threads")         /* nor a thread */                       \
 	X(MEMORY, "memory")           /* nor memory */                         \
 	X(FORGED, "forged")           /* a message whose signature is wrong */ \
-	X(UNSIGNED, "unsigned")       /* or missing, where one is required */
+	X(UNSIGNED, "unsigned")       /* or missing, where one is required */  \
+	X(EDGE, "edge")               /* something that no edge may send */    \
+	X(EDGE_LIMIT, "edge_limit")   /* too many connections of one edge */   \
+	X(READ_ONLY, "read_only") /* on an edge, a program's message or write */
 
 enum reject_reason {
 #define REJECT_ENUM(name, text) REJECT_##name,
@@ -69,6 +72,17 @@ void reject_note(struct rejects *r, enum reject_reason reason,
 /* The same at a time of the caller's. */
 void reject_note_at(struct rejects *r, enum reject_reason reason,
 		    const struct addr *who, const char *detail, int64_t now_ms);
+/* Notes a refusal of wire/edge_gate.h. The line has the edge's proven address
+ * instead of `who`, which may be that of a router. */
+void reject_edge(struct rejects *r, const struct edge_bond *b,
+		 const struct addr *who, const char *detail);
+/* Calls reject_edge if any talk_recv on `t` has returned ERR_FORBIDDEN. */
+void reject_edge_talk(struct rejects *r, const struct addr *who,
+		      const struct talk *t);
+/* Returns the count since the start; but 0 if the reason was last noted more
+ * than about within_ms ago. */
+uint64_t reject_count_if_recent(const struct rejects *r,
+				enum reject_reason reason, int64_t within_ms);
 /* A conversation that ended with this error of talk_recv; notes nothing for
  * an end that is nobody's fault. first: nothing was said before. */
 void reject_talk(struct rejects *r, const struct addr *who,

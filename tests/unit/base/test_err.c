@@ -11,7 +11,7 @@ TEST(names_every_error)
 
 TEST(has_a_text_for_no_error_of_ours)
 {
-	assert_string_equal(err_text((enum err)(ERR_MISLED + 1)),
+	assert_string_equal(err_text((enum err)(ERR_READ_ONLY + 1)),
 			    "unknown error");
 	assert_string_equal(err_text((enum err) - 1), "unknown error");
 }

@@ -351,7 +351,7 @@ TEST(the_data_of_a_query_cannot_pose_as_a_header)
 	struct buf b = { 0 };
 
 	http_message_add_query(
-		&b, "price", "192.0.2.7:1", "",
+		&b, "price", &(struct http_asker){ "192.0.2.7:1", "", "" },
 		(struct http_time){ 1500, true },
 		(struct bytes){ (const uint8_t *)data, strlen(data) });
 	assert_int_equal(http_message_parse(b.data, b.len, &m), ERR_OK);

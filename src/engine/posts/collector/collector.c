@@ -18,6 +18,7 @@
 #include "io/os/clock.h"
 #include "io/os/descriptors.h"
 #include "io/os/files.h"
+#include "wire/edge_gate.h"
 #include "wire/record.h"
 
 #include <stdio.h>
@@ -452,6 +453,19 @@ static void handle_in_turns(struct batch_job *v)
 
 /* --- answering the sender --- */
 
+static bool accepts_edge(const struct batch_job *v)
+{
+	struct execution *x = v->x;
+	const char *why =
+		edge_gate_sender(&x->talk->channel.bond, v->batch.machine);
+
+	if (why != nullptr)
+		query_refuse_edge(x, why);
+	else
+		memcpy(x->edge, v->batch.machine, sizeof x->edge);
+	return why == nullptr;
+}
+
 /* Refuses a batch that claims a machine's name without its key. The
  * collector's own key may use any name, because the collector resends other
  * machines' rejected posts to itself. */
@@ -461,13 +475,8 @@ static bool accepts_sender(const struct batch_job *v)
 	const char *key = x->talk->proven.key;
 	SCOPED_BUF why = {};
 
-	if (x->talk->channel.bond.side == EDGE_OTHER &&
-	    !edge_has_name(&x->talk->channel.bond, v->batch.machine,
-			   strlen(v->batch.machine))) {
-		buf_str(&x->end.errors,
-			"an edge posts only under its own name");
+	if (x->talk->channel.bond.side == EDGE_OTHER && !accepts_edge(v))
 		return false;
-	}
 	if (x->me->signer != nullptr && strcmp(key, x->me->signer->key) == 0)
 		return true;
 	if (sender_may_use_name(x->me, v->batch.machine, key, &why))
