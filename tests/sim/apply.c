@@ -5,7 +5,7 @@
 
 /* Events that follow from the effects of a step, at once. */
 struct follow_up {
-	link_set check, full;
+	struct slot_set check, full;
 };
 
 /* --- sending ---------------------------------------------------------- */
@@ -13,16 +13,22 @@ struct follow_up {
 /* A link did not take it. */
 static void overflow(struct follow_up *f, uint8_t slot)
 {
-	f->full = (link_set)(f->full | 1u << slot);
+	slot_set_add(&f->full, slot);
 }
 
-static void check_links(struct sim *s, uint32_t peer, const struct effect *e)
+/* Returns the effect's recipients, if the peer has all those links. */
+static struct slot_set recipients(struct sim *s, uint32_t peer,
+				  const struct effect *e)
 {
-	if (e->links == 0 || (e->links & ~s->peers.v[peer].links) != 0)
-		check_failed(s, "effects",
-			     "peer %u sends to links %x, it has %x", peer,
-			     (unsigned)e->links,
-			     (unsigned)s->peers.v[peer].links);
+	struct slot_set to = effect_recipients(e), unknown = to;
+	struct slot_set has = peer_slots(&s->peers.v[peer]);
+
+	slot_set_remove_all(&unknown, &has);
+	if (slot_set_is_empty(&to) || !slot_set_is_empty(&unknown)) {
+		check_failed(s, "effects", "peer %u sends to no link", peer);
+		return (struct slot_set){};
+	}
+	return to;
 }
 
 static void send_message(struct sim *s, uint32_t peer, const struct effect *e,
@@ -33,22 +39,20 @@ static void send_message(struct sim *s, uint32_t peer, const struct effect *e,
 				   slice_body_bytes(&e->send.v) };
 	uint32_t number = traffic_number(s, &e->send.v);
 	uint32_t count = (uint32_t)slice_count(&e->send.v);
+	struct slot_set to = recipients(s, peer, e);
 
-	check_links(s, peer, e);
 	sim_mix(s, number);
 	sim_mix(s, (uint64_t)e->send.flags << 8 | e->send.hops);
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		unsigned side;
+	for (uint8_t i; slot_set_take(&to, &i);) {
+		unsigned side = net_side(s, p->conn[i], peer, i);
 
-		if ((e->links & p->links & 1u << i) == 0)
-			continue;
-		side = net_side(s, p->conn[i], peer, i);
 		traffic_sent(s, &e->send.v);
 		if (net_message(s, p->conn[i], !side, number, count, &head))
 			check_told(s, p->conn[i], side, number, count);
 		else
 			overflow(f, i);
-		if (net_behind(s, p->conn[i], !side) &&
+		edges_check_outbox(s, peer, i);
+		if (!is_edge_slot(i) && net_behind(s, p->conn[i], !side) &&
 		    !s->net.v[p->conn[i]].side[side].watching)
 			overflow(f, i);
 	}
@@ -59,14 +63,11 @@ static void say(struct sim *s, uint32_t peer, const struct effect *e,
 {
 	const struct peer *p = &s->peers.v[peer];
 	struct control *c = control_new(s, &e->say);
+	struct slot_set to = recipients(s, peer, e);
 
-	check_links(s, peer, e);
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		unsigned side;
+	for (uint8_t i; slot_set_take(&to, &i);) {
+		unsigned side = net_side(s, p->conn[i], peer, i);
 
-		if ((e->links & p->links & 1u << i) == 0)
-			continue;
-		side = net_side(s, p->conn[i], peer, i);
 		traffic_said(s, &e->say, c->bytes);
 		if (net_control(s, p->conn[i], !side, ITEM_CONTROL, c, 0))
 			check_told_list(s, p->conn[i], side, &e->say);
@@ -97,11 +98,15 @@ static void enter(struct sim *s, uint32_t peer, uint32_t conn, unsigned side,
 	struct side *e = &s->net.v[conn].side[side];
 
 	p->conn[slot] = conn;
-	p->links = (link_set)(p->links | 1u << slot);
+	p->links |= link_bit(slot);
+	if (is_edge_slot(slot))
+		slot_set_add(&p->edges, slot);
 	s->check.links_changed = true;
 	e->state = SIDE_LINKED;
 	e->slot = slot;
 	check_linked(s, conn, side);
+	if (is_edge_slot(slot))
+		return;
 	values_linked(s, peer, slot);
 	if (p->linked_ms < 0) {
 		p->linked_ms = sim_now(s);
@@ -175,7 +180,8 @@ static void unlink_slot(struct sim *s, uint32_t peer, const struct effect *e)
 	uint32_t conn = p->conn[e->link];
 	unsigned side = net_side(s, conn, peer, e->link);
 
-	p->links = (link_set)(p->links & ~(1u << e->link));
+	p->links &= (link_set)~link_bit(e->link);
+	slot_set_remove(&p->edges, e->link);
 	p->conn[e->link] = NOBODY;
 	s->check.links_changed = true;
 	if (e->unlink.cause == UNLINK_BYE_SENT)
@@ -212,6 +218,8 @@ static void mix_effect(struct sim *s, uint32_t peer, const struct effect *e)
 {
 	sim_mix(s, (uint64_t)peer << 32 | (uint64_t)e->kind << 24 |
 			   (uint64_t)e->link << 16 | e->links);
+	for (size_t i = 0; s->options.edges > 0 && i < SLOT_SET_WORDS; i++)
+		sim_mix(s, e->edges.words[i]);
 	sim_mix(s, (uint64_t)sim_now(s) << 24 ^ e->conn);
 	if (e->kind == EF_SEED)
 		sim_mix(s, e->seed.seed << 8 | (unsigned)e->seed.question);
@@ -232,7 +240,7 @@ static void table_changed(struct sim *s, uint32_t peer,
 {
 	if (s->options.machines)
 		machines_changed(s, peer);
-	else
+	else if (s->options.writes > 0)
 		values_changed(s, peer, about->conn);
 }
 
@@ -278,7 +286,7 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 		traffic_lost(s, peer, &e->lost);
 		break;
 	case EF_CHECK:
-		f->check = (link_set)(f->check | 1u << e->link);
+		slot_set_add(&f->check, e->link);
 		break;
 	case EF_WATCH:
 		watch(s, peer, e->link);
@@ -320,13 +328,13 @@ void apply_retime(struct sim *s, uint32_t peer)
 }
 
 static void follow(struct sim *s, uint32_t peer, enum event_kind kind,
-		   link_set set)
+		   struct slot_set set)
 {
 	struct event ev = { .kind = kind };
 
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+	for (uint8_t i; slot_set_take(&set, &i);) {
 		ev.link = i;
-		if ((set & s->peers.v[peer].links & 1u << i) == 0)
+		if (!peer_has_link(&s->peers.v[peer], i))
 			continue;
 		ev.bytes_wait = kind == EV_CHECKED && s->lines.on &&
 				lines_bytes_wait(s, peer, i);
@@ -339,7 +347,7 @@ void peers_step(struct sim *s, uint32_t peer, const struct event *ev,
 		const struct cause *about)
 {
 	struct peer *p = &s->peers.v[peer];
-	struct follow_up f = { 0 };
+	struct follow_up f = {};
 
 	gaps_before_step(s, peer, ev);
 	node_step(p->node, sim_now(s), ev, &s->effects);
@@ -351,12 +359,10 @@ void peers_step(struct sim *s, uint32_t peer, const struct event *ev,
 	check_step(s, peer, ev);
 	apply_retime(s, peer);
 	s->depth++;
-	if (f.check != 0)
-		follow(s, peer, EV_CHECKED, f.check);
-	f.full &= (link_set)~s->told_full;
-	s->told_full |= f.full;
-	if (f.full != 0)
-		follow(s, peer, EV_FULL, f.full);
+	follow(s, peer, EV_CHECKED, f.check);
+	slot_set_remove_all(&f.full, &s->told_full);
+	slot_set_add_all(&s->told_full, &f.full);
+	follow(s, peer, EV_FULL, f.full);
 	if (--s->depth == 0)
-		s->told_full = 0;
+		s->told_full = (struct slot_set){};
 }

@@ -143,7 +143,8 @@ static void end_one(struct sim *s, enum ending how)
 	uint32_t peer = peers_draw(s, &s->faults.rng);
 
 	/* Two must be left to speak of a network. */
-	if (peer == NOBODY || s->peers.alive_n <= 2)
+	if (peer == NOBODY || s->peers.alive_n <= 2 ||
+	    (how != END_RESTART && edges_need(s, peer)))
 		return;
 	s->faults.ended++;
 	if (how == END_LEAVE)

@@ -144,7 +144,8 @@ bool flow_waits(struct sim *s, struct waiter *w)
 			tell(s, w, EV_FULL, i);
 		w->stalled &= (link_set)~link_bit(i);
 	}
-	w->waits = w->holds && waits_for_trailing(s, w);
+	w->waits = w->holds && (waits_for_trailing(s, w) ||
+				sim_now(s) < MIN(w->pause_ms, w->deadline_ms));
 	return w->waits;
 }
 
@@ -169,4 +170,6 @@ void flow_end(struct sim *s, struct waiter *w, uint32_t peer, uint8_t from)
 			sim_now(s) + (reads ? c->slow_ms : c->publish_wait_ms),
 		.span_ms = -1,
 	};
+	if (s->peers.v[peer].node != nullptr)
+		w->pause_ms = node_edges_hold_ms(node_of(s, w), reads);
 }

@@ -17,6 +17,7 @@ struct waiter {
 	link_set links;   /* that it has yet to wait for, one after the other */
 	link_set stalled; /* that it has waited for in vain */
 	int64_t since_ms, deadline_ms;
+	int64_t pause_ms; /* until then it waits for trailing edges */
 	int64_t span_ms; /* since when it waits for this link; -1: it does not
 			  */
 	int64_t look_ms; /* its next look at the progress of trailing links */

@@ -19,9 +19,12 @@
 
 static bool all_linked(const struct sim *s)
 {
-	for (uint32_t i = 0; i < s->peers.alive_n; i++)
-		if (s->peers.v[s->peers.alive[i]].links == 0)
+	for (uint32_t i = 0; i < s->peers.alive_n; i++) {
+		struct slot_set slots = peer_slots(&s->peers.v[s->peers.alive[i]]);
+
+		if (slot_set_is_empty(&slots))
 			return s->peers.alive_n == 1;
+	}
 	return true;
 }
 

@@ -71,8 +71,10 @@ struct peer {
 	uint32_t first_owed; /* messages that were there before its first link
 			      */
 	uint32_t alive_at;   /* its index in the list of living peers */
-	uint32_t conn[LINK_SLOTS];
+	uint32_t *conn;      /* by slot */
 	link_set links;
+	struct slot_set edges; /* that are linked to it */
+	struct addr edge;      /* its address if it is an edge; else none */
 	uint8_t state; /* enum peer_state */
 	uint8_t reach; /* enum reach */
 	uint8_t half;  /* of a network that is split */
@@ -83,6 +85,22 @@ struct peer {
 	bool joined;   /* its first round with the seeds is over, */
 	bool settled;  /* and a majority has answered (I7) */
 };
+
+static inline bool peer_is_edge(const struct peer *p)
+{
+	return p->edge.port == EDGE_PORT;
+}
+
+/* Returns the slots of its links to neighbors and edges. */
+static inline struct slot_set peer_slots(const struct peer *p)
+{
+	return slot_set_with(p->edges, p->links);
+}
+
+static inline bool peer_has_link(const struct peer *p, uint8_t slot)
+{
+	return (p->links & link_bit(slot)) != 0 || slot_set_has(&p->edges, slot);
+}
 
 struct peers {
 	struct rng rng;
@@ -105,7 +123,7 @@ void peers_free(struct sim *s);
 struct addr peers_addr(uint32_t place);
 /* Returns the address at which a peer listens, even if it is relayed. */
 struct addr peers_listen_addr(const struct peer *p);
-/* The opposite of both. */
+/* The opposite of both; not for an edge's address. */
 uint32_t peers_place(const struct addr *a);
 /* The newest peer that has or had that address, or NOBODY. */
 uint32_t peers_at(const struct sim *s, const struct addr *a);
@@ -134,6 +152,8 @@ void peers_leave(struct sim *s, uint32_t peer);
 void peers_synced(struct sim *s, uint32_t peer);
 /* A random one that runs, or NOBODY. */
 uint32_t peers_draw(struct sim *s, struct rng *r);
+/* The same among those that are no edges. */
+uint32_t peers_draw_full(struct sim *s, struct rng *r);
 
 /* What an event was about, for its effects. */
 struct cause {

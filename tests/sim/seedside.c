@@ -271,7 +271,7 @@ static void fill_list(struct sim *s, struct talk *t, const struct addr *asker,
 	t->list.relays = s->peers.v[t->peer].reach != REACH_NONE;
 	t->list.peers.n = registry_favor_direct(r, asker, t->list.relays,
 						t->peers, t->list.peers.n);
-	t->list.count = registry_count(r);
+	t->list.count = registry_count_full(r);
 	t->list.period_ms = (uint64_t)registry_period_ms(r);
 }
 

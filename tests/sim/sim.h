@@ -9,6 +9,7 @@
 
 #include "sim/check.h"
 #include "sim/consumer.h"
+#include "sim/edges.h"
 #include "sim/faults.h"
 #include "sim/gaps.h"
 #include "sim/lines.h"
@@ -52,7 +53,7 @@ struct sim {
 	uint64_t hash; /* of all effects so far */
 	uint64_t steps;
 	unsigned depth;     /* of steps that follow from a step */
-	link_set told_full; /* in these: each link once */
+	struct slot_set told_full; /* in these: each link once */
 	double wall_start;
 };
 

@@ -68,6 +68,7 @@ static uint32_t suitability(const struct sim *s, uint32_t peer)
 	for (uint32_t i = 0; i < s->traffic.roles; i++)
 		if (s->traffic.publishers[i] == peer)
 			return 0;
+	score += peer_is_edge(&s->peers.v[peer]) ? 4 : 0;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		linked |= peers_neighbor(s, peer, i) == publisher;
 	if (s->options.slow_place == SLOW_NEIGHBOR)
@@ -176,6 +177,7 @@ void slow_check_losses(struct sim *s)
 	const struct options *o = &s->options;
 	const struct slow *w = &s->slow;
 	bool whole = w->fed_directly && o->publishers == 1 &&
+		     !peer_is_edge(&s->peers.v[w->peer]) &&
 		     o->slow_mbits >= WHOLE_MBITS;
 
 	for (uint32_t i = 0; i < s->peers.n; i++)
