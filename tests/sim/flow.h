@@ -18,9 +18,9 @@ struct waiter {
 	link_set stalled; /* that it has waited for in vain */
 	int64_t since_ms, deadline_ms;
 	int64_t pause_ms; /* until then it waits for trailing edges */
-	int64_t span_ms; /* since when it waits for this link; -1: it does not
-			  */
-	int64_t look_ms; /* its next look at the progress of trailing links */
+	int64_t span_ms;  /* since when it waits for this link; -1: it does not
+			   */
+	int64_t look_ms;  /* its next look at the progress of trailing links */
 };
 
 /* What the steps since flow_begin have done, as in struct work. */
