@@ -134,32 +134,24 @@ struct key_scope key_scope_of(struct plain_text key)
 
 bool key_is_private(struct plain_text key)
 {
-	enum key_kind kind = classify(key, &(struct plain_text){});
-
-	return kind == KEY_KIND_AGENT || kind == KEY_KIND_ADDRESSED;
-}
-
-static bool belongs_to(const struct key_scope *scope,
-		       const struct edge_id *edge)
-{
-	return memcmp(scope->machine.b, edge->b, sizeof edge->b) == 0;
+	return key_kind_is_private(classify(key, &(struct plain_text){}));
 }
 
 bool edge_may_read_key(const struct edge_id *edge, struct plain_text key)
 {
-	struct key_scope scope;
+	struct plain_text word;
+	struct edge_id machine;
 
-	if (!key_is_private(key))
+	if (!key_kind_is_private(classify(key, &word)))
 		return true;
-	scope = key_scope_of(key);
-	return belongs_to(&scope, edge);
+	machine = id_of_word(word);
+	return edge_id_equal(&machine, edge);
 }
 
 bool edge_may_write_key(const struct edge_id *edge, struct plain_text key)
 {
 	struct key_scope scope = key_scope_of(key);
 
-	return (scope.kind == KEY_KIND_MACHINE_RECORD ||
-		scope.kind == KEY_KIND_AGENT) &&
-	       belongs_to(&scope, edge);
+	return key_kind_is_written_by_machine(scope.kind) &&
+	       edge_id_equal(&scope.machine, edge);
 }

@@ -48,6 +48,16 @@ struct key_scope {
 	struct edge_id machine; /* all zeros for KEY_KIND_COMMON */
 };
 
+static inline bool key_kind_is_private(enum key_kind kind)
+{
+	return kind == KEY_KIND_AGENT || kind == KEY_KIND_ADDRESSED;
+}
+
+static inline bool key_kind_is_written_by_machine(enum key_kind kind)
+{
+	return kind == KEY_KIND_MACHINE_RECORD || kind == KEY_KIND_AGENT;
+}
+
 /* Writes each byte outside A-Za-z0-9_- as =XX. If that is too long, the word is
  * == and the name's hash. */
 struct machine_word machine_word(const char *name);

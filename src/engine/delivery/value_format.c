@@ -89,15 +89,26 @@ size_t values_sort(struct bytes all, bool deletions, struct buf *sorted)
 	return kept;
 }
 
-void values_format(struct buf *b, struct bytes all, bool json)
+static void format_sorted(struct buf *b, struct bytes all, bool deletions,
+			  bool json)
 {
 	SCOPED_BUF sorted = {};
-	size_t n = values_sort(all, false, &sorted);
+	size_t n = values_sort(all, deletions, &sorted);
 
 	for (size_t i = 0; i < n; i++)
 		value_format(b, (const struct record *)(void *)sorted.data + i,
 			     json);
 	b->failed |= sorted.failed;
+}
+
+void values_format(struct buf *b, struct bytes all, bool json)
+{
+	format_sorted(b, all, false, json);
+}
+
+void values_format_with_deletions(struct buf *b, struct bytes all, bool json)
+{
+	format_sorted(b, all, true, json);
 }
 
 int value_exit_status(enum value_status s)

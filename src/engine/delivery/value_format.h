@@ -31,6 +31,7 @@ void value_format_lines(struct buf *b, struct bytes data);
 size_t values_sort(struct bytes all, bool deletions, struct buf *sorted);
 /* Appends a line for each key that has data, sorted by key. */
 void values_format(struct buf *b, struct bytes all, bool json);
+void values_format_with_deletions(struct buf *b, struct bytes all, bool json);
 /* Returns the exit status of a command with that result. */
 int value_exit_status(enum value_status s);
 

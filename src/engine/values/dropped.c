@@ -24,6 +24,14 @@ static bool is_own_write(const struct config *c, const struct record *r)
 	       memcmp(r->writer.at, name, r->writer.n) == 0;
 }
 
+bool dropped_keep_if_own(struct values *v, const struct record *r)
+{
+	if (!is_own_write(v->me->config, r))
+		return false;
+	value_format(&v->dropped.own, r, true);
+	return true;
+}
+
 bool dropped_reject_row(struct values *v, struct value_table *t,
 			const struct record *r)
 {
@@ -40,10 +48,7 @@ bool dropped_reject_row(struct values *v, struct value_table *t,
 		return true;
 	doubts_add(&t->doubts, r->key);
 	d->keys++;
-	if (is_own_write(v->me->config, r)) {
-		value_format(&d->own, r, true);
-		d->own_keys++;
-	}
+	d->own_keys += dropped_keep_if_own(v, r);
 	return true;
 }
 
@@ -174,7 +179,8 @@ static enum err delete_rows(struct values *v)
 enum err dropped_purge_rows(struct values *v)
 {
 	struct dropped *d = &v->dropped;
-	enum err e = d->own_keys > 0 ? export_dropped_writes(v) : ERR_OK;
+	enum err e = d->own.len > 0 || d->own.failed ? export_dropped_writes(v)
+						     : ERR_OK;
 
 	if (e != ERR_OK)
 		return e;

@@ -76,6 +76,8 @@ void values_notify(void *values)
 	    v->me->content != nullptr)
 		content_wake_scheduler(v->me->content);
 	v->file_serial = v->table->file_serial;
+	if (v->table->has_foreign_keys)
+		values_wake(v);
 }
 
 void values_notify_synced(struct values *v)

@@ -273,14 +273,17 @@ static int rerun_messages(struct peer *p, bool json, struct buf *b)
 int console_complete(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	struct values *values = ((struct peer *)ctx)->run.member.values;
+	struct value_result r =
+		values != nullptr ? values_declare_complete(values)
+				  : value_failure(VALUE_FAILED,
+						  "only a daemon holds values");
 
-	if (values == nullptr || !values_complete(values))
-		return prompt_fail(b, EXIT_FAILED,
-				   "this needs a full member's daemon, whose "
-				   "table has refused no values");
+	if (r.status != VALUE_OK)
+		return prompt_fail(b, value_exit_status(r.status), r.reason);
 	if (!wait_until_saved(values, values_serial(values)))
 		return prompt_fail(b, EXIT_UNREACHABLE,
-				   "unconfirmed: the disk fails");
+				   "unconfirmed: the table is complete, but "
+				   "values.db cannot be written");
 	buf_str(b, q->json ? "{}\n" : "the table is complete\n");
 	return EXIT_DONE;
 }

@@ -95,7 +95,8 @@ static void hear_ids(uint8_t slot, enum message_type type, uint64_t round,
 
 static void hear_get_ids(uint8_t slot)
 {
-	hear_ids(slot, MSG_GET_IDS, 1, theirs.sums, sizeof theirs.sums);
+	hear_ids(slot, MSG_GET_IDS, 1, theirs.sums.buckets,
+		 sizeof theirs.sums.buckets);
 }
 
 /* Sends the ids of all of their records, and calls no bucket equal. */
@@ -354,9 +355,9 @@ COMPARE_TEST(a_large_table_lists_and_sends_only_the_cells_that_differ)
 	       sizeof buckets);
 	hear_ids(0, MSG_GET_CELLS, 1, buckets, sizeof buckets);
 	b = said(f, MSG_CELLS)->say.ids.bytes;
-	assert_int_equal(b.n, sizeof *theirs.cells);
-	assert_memory_equal(b.at, table()->cells[v->bucket], b.n);
-	hear_ids(1, MSG_CELLS, 1, theirs.cells[v->bucket], b.n);
+	assert_int_equal(b.n, sizeof *theirs.sums.cells);
+	assert_memory_equal(b.at, table()->sums.cells[v->bucket], b.n);
+	hear_ids(1, MSG_CELLS, 1, theirs.sums.cells[v->bucket], b.n);
 	assert_in_range(said(f, MSG_IDS)->say.ids.bytes.n / SHORT_ID_BYTES, 1,
 			8);
 	memcpy(cells, said(f, MSG_EQUAL_CELLS)->say.ids.bytes.at, sizeof cells);
