@@ -22,9 +22,11 @@ struct edge_name edges_name(uint32_t place)
 bool edges_at(const struct sim *s, uint32_t place)
 {
 	const struct options *o = &s->options;
+	bool converted = s->replicas.converted != nullptr &&
+			 s->replicas.converted[place];
 
 	return o->edges > 0 && place >= o->servers &&
-	       peers_in_share(o->edges, place - o->servers);
+	       peers_in_share(o->edges, place - o->servers) != converted;
 }
 
 struct addr edges_address(uint32_t place)

@@ -17,7 +17,7 @@ struct edge_name {
 };
 
 struct edge_name edges_name(uint32_t place);
-/* Returns whether the options put an edge at that place. */
+/* Returns whether a peer that starts at that place now is an edge. */
 bool edges_at(const struct sim *s, uint32_t place);
 struct addr edges_address(uint32_t place);
 /* Returns the newest peer that has an edge's address, or NOBODY. */

@@ -318,6 +318,13 @@ static void print_values(const struct replicas *all, struct pen *p)
 	put_seconds(p, "converged_after_s", all->converged_ms);
 }
 
+static void print_edge_values(const struct replicas *all, struct pen *p)
+{
+	put_count(p, "keys_erased", all->erased);
+	put_count(p, "newer_values", all->newer);
+	put_count(p, "declared_complete", all->declared);
+}
+
 static void print_owners(const struct owners *o, struct pen *p)
 {
 	put_count(p, "records_refused", o->refused);
@@ -360,6 +367,8 @@ void report_print(const struct sim *s, const struct report *r)
 	print_more(s, r, &p, wall);
 	if (s->options.writes > 0)
 		print_values(&s->replicas, &p);
+	if (s->options.writes > 0 && s->options.edges > 0)
+		print_edge_values(&s->replicas, &p);
 	if (s->options.owned > 0)
 		print_owners(&s->owners, &p);
 	if (s->options.machines)

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/rng.h"
 #include "core/event.h"
+#include "sim/edge_values.h"
 #include "sim/owners.h"
 
 struct write {
@@ -27,9 +28,9 @@ struct write {
 };
 
 struct image {
-	uint32_t *held; /* a write for each key */
-	bool complete;
-	enum role role; /* of the daemon that has stored it */
+	uint32_t *held;         /* a write for each key */
+	bool complete, partial; /* as in the table */
+	enum role role;         /* of the daemon that has stored it */
 };
 
 /* Of one peer. It outlasts the process. */
@@ -42,7 +43,8 @@ struct replica {
 	int64_t skew_ms;                 /* of its clock */
 	int64_t started_ms;
 	uint32_t last_write;
-	unsigned disk; /* enum disk_state */
+	unsigned disk;   /* enum disk_state */
+	bool knows_edge; /* the seeds have told it of one */
 };
 
 struct replicas {
@@ -51,7 +53,11 @@ struct replicas {
 	struct image *disks, *backups; /* by place; a start reads the disk */
 	struct write *writes;
 	uint32_t *last_write; /* by key */
+	bool *converted;      /* by place: it has not the role of the options */
+	bool edge_remembered; /* by the seeds */
 	uint32_t written, taken;
+	uint32_t erased, declared,
+		newer;        /* for the report; see edge_values.h */
 	int64_t changed_ms;   /* the last change of any table */
 	int64_t converged_ms; /* after the last write or fault; or -1 */
 };
