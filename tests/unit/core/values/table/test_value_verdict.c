@@ -258,3 +258,82 @@ TEST(a_doubt_does_not_hide_that_the_table_is_incomplete)
 	assert_int_equal(r.status, VALUE_UNKNOWN);
 	assert_contains(r.reason, "max_values");
 }
+
+TEST(a_table_that_is_or_was_an_edges_never_completes_alone)
+{
+	struct value_outlook o = OUTLOOK(INCOMPLETE, NONE, ALONE, WORKING);
+
+	o.partial = true;
+	assert_false(value_completes_alone(&o));
+}
+
+TEST(an_incomplete_table_in_a_network_with_edges_names_the_remedy)
+{
+	static const struct {
+		bool on_edge, partial;
+		enum value_company company;
+		const char *reason;
+	} rows[] = {
+		{ false, false, VALUES_CUT_OFF,
+		  "newer values and run 'seedpeer-peer to complete'" },
+		{ false, true, VALUES_SHARED, "it was an edge" },
+		{ true, true, VALUES_SHARED, "table is incomplete too" },
+		{ true, true, VALUES_CUT_OFF, "no link to a full member" },
+	};
+
+	EACH_ROW (i, rows) {
+		struct value_outlook o = { .exchange = EXCHANGE_DONE,
+					   .company = rows[i].company,
+					   .missing = "shop1",
+					   .presence = PRESENCE_EDGE,
+					   .on_edge = rows[i].on_edge,
+					   .partial = rows[i].partial };
+		struct value_result r;
+
+		assert_true(value_judge_read(&o, VALUE_LIST, false, true, &r));
+		assert_int_equal(r.status, VALUE_UNKNOWN);
+		assert_contains(r.reason, rows[i].reason);
+	}
+}
+
+TEST(a_list_of_newer_values_needs_an_edge_that_has_compared)
+{
+	static const struct {
+		struct value_outlook o;
+		bool waits;
+		const char *reason;
+	} rows[] = {
+		{ { .on_edge = true, .compared = true }, false, "" },
+		{ { .table = TABLE_COMPLETE }, false, "only on an edge" },
+		{ { TABLE_REFUSED, .on_edge = true }, false, "did not fit" },
+		{ { .links = 1, .on_edge = true }, true, "still going on" },
+		{ { .on_edge = true }, true, "no link" },
+	};
+
+	EACH_ROW (i, rows) {
+		struct value_result r;
+
+		assert_int_equal(value_judge_newer(&rows[i].o, false, &r),
+				 !rows[i].waits);
+		assert_true(value_judge_newer(&rows[i].o, true, &r));
+		assert_int_equal(r.status, i == 0 ? VALUE_OK : VALUE_FAILED);
+		assert_contains(r.reason, rows[i].reason);
+	}
+}
+
+/* The full member acknowledges only the keys that an edge may write. */
+TEST(a_write_from_before_a_conversion_counts_as_queued)
+{
+	struct value_outlook o = OUTLOOK(COMPLETE, DONE, SHARED, WORKING);
+	struct pending_write w = { 1, VALUE_PATIENCE_MS, .synced = true };
+	struct value_result r;
+
+	o.taken = 1;
+	for (unsigned facts = 0; facts < 4; facts++) {
+		o.on_edge = facts & 1;
+		w.by_full_member = facts & 2;
+		assert_int_equal(value_judge_write(&o, &w, &r),
+				 WRITE_ACKNOWLEDGED);
+		assert_int_equal(r.queued, facts == 3);
+	}
+}
