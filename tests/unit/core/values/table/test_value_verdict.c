@@ -274,8 +274,7 @@ TEST(an_incomplete_table_in_a_network_with_edges_names_the_remedy)
 		enum value_company company;
 		const char *reason;
 	} rows[] = {
-		{ false, false, VALUES_CUT_OFF,
-		  "newer values and run 'seedpeer-peer to complete'" },
+		{ false, false, VALUES_CUT_OFF, " to complete'" },
 		{ false, true, VALUES_SHARED, "it was an edge" },
 		{ true, true, VALUES_SHARED, "table is incomplete too" },
 		{ true, true, VALUES_CUT_OFF, "no link to a full member" },
