@@ -778,12 +778,20 @@ void keys_untrack(struct key_use *u)
 	(void)u;
 }
 
-void relay_carry(struct relay *r, const struct config *config, struct conn *c,
-		 struct talk *t, const struct message *m, bool may_dial)
+enum relay_verdict relay_carry(struct relay *r, const struct config *config,
+			       struct conn *c, struct talk *t,
+			       const struct message *m, bool may_dial)
 {
 	(void)may_dial;
 	(void)r, (void)config, (void)c, (void)t, (void)m;
 	fail_msg("a connection without the key reached the relay");
+	return RELAY_OK;
+}
+
+bool server_count_edge(struct conn *c)
+{
+	(void)c;
+	return true;
 }
 
 int64_t relay_heard_ms(struct relay *r, const struct identity *id)
