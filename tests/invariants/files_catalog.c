@@ -14,7 +14,7 @@ WRAP(room_recheck_folders);
 
 /* Sums over all blobs, to compare with the counters of the catalog. */
 struct totals {
-	uint64_t keys, part_keys, holds, jobs, served, indexes;
+	uint64_t keys, part_keys, private_keys, holds, jobs, served, indexes;
 	uint64_t charged, current, missing;
 	uint64_t preparing; /* bytes of partial files that may not exist yet */
 };
@@ -29,7 +29,8 @@ static void check_flags(const struct content *c, const struct blob *b)
 	INVARIANT(b->batch == NULL || (b->jobs > 0 && c->batch_count > 0));
 	INVARIANT(b->download != NULL || b->jobs <= 1);
 	INVARIANT(b->drop_serial != UINT64_MAX || b->holds > 0);
-	INVARIANT(b->part_keys <= b->keys);
+	INVARIANT(b->part_keys <= b->keys && b->private_count <= b->keys);
+	INVARIANT((b->private_keys == NULL) == (b->private_count == 0));
 	INVARIANT(b->uploads <= b->holds);
 	INVARIANT(b != c->verified_part || b->jobs > 0);
 	INVARIANT(b->stored_ms == 0 || b->pinned);
@@ -122,6 +123,7 @@ static struct totals check_blobs(const struct content *c)
 			check_folder(b->mirror);
 		sum.keys += b->keys;
 		sum.part_keys += b->part_keys;
+		sum.private_keys += b->private_count;
 		sum.holds += b->holds;
 		sum.jobs += b->jobs;
 		sum.served += b->served[0] + b->served[1];
@@ -143,7 +145,7 @@ static void check_replaced(const struct blob *b, uint32_t slot)
 /* The blobs count each key once, and a key's old versions have no gap. */
 static void check_keys(const struct content *c, const struct totals *sum)
 {
-	uint64_t keys = 0, part_keys = 0;
+	uint64_t keys = 0, part_keys = 0, private_keys = 0;
 
 	for (uint32_t slot = 0; slot < slot_count(c); slot++) {
 		const struct versions *v = versions_at(c, slot);
@@ -152,6 +154,7 @@ static void check_keys(const struct content *c, const struct totals *sum)
 			continue;
 		keys++;
 		part_keys += v->is_part;
+		private_keys += v->is_private;
 		INVARIANT(v->current->keys > 0);
 		INVARIANT(v->room_error == 0 || c->room.refuses);
 		check_replaced(v->partial, slot);
@@ -162,6 +165,7 @@ static void check_keys(const struct content *c, const struct totals *sum)
 		}
 	}
 	INVARIANT(sum->keys == keys && sum->part_keys == part_keys);
+	INVARIANT(sum->private_keys == private_keys);
 }
 
 /* Each open file of a batch points back to the batch. */
