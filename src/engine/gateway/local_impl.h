@@ -21,7 +21,7 @@ struct host {
 	 * or has had time to do so. */
 	bool ready;
 	bool cut_off; /* the member has had no neighbor for CUT_OFF_MS */
-	bool may_publish;
+	bool may_publish, is_edge;
 	/* How long the member has had a neighbor. For the first member of a
 	 * network, the time since its start. */
 	int64_t linked_ms;
@@ -58,6 +58,11 @@ struct guest {
 	 * why it has to wait. */
 	int64_t served_ms;
 	bool ended;
+	/* The client was told that the daemon is an edge. When that changes, it
+	 * is disconnected, so that it hears the new role. */
+	bool at_edge;
+	/* An older client has sent a message to an edge, where it now waits. */
+	bool is_refused;
 	uint32_t release; /* of the client; see wire/release_number.h */
 	uint64_t data_max;
 	/* The daemon's run in which the oldest unconfirmed message was

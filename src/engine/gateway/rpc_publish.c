@@ -13,6 +13,8 @@ enum rpc_status rpc_await_room(struct rpc_call *c)
 	struct member *me = c->client.me;
 	const char *obstacle;
 
+	if (publisher_check(me) != ERR_OK)
+		return rpc_fail(c, RPC_REFUSED, "%s", err_text(ERR_READ_ONLY));
 	do {
 		struct outlook node = hub_outlook(me->hub);
 
@@ -115,8 +117,10 @@ enum rpc_status rpc_publish(struct rpc_call *c)
 	struct hash id;
 
 	while (e == ERR_REFUSED) {
-		if (rpc_await_room(c) != RPC_OK)
-			return RPC_UNAVAILABLE;
+		enum rpc_status status = rpc_await_room(c);
+
+		if (status != RPC_OK)
+			return status;
 		e = rpc_send(c, (struct proxy){ 0 }, &sent, &id);
 	}
 	if (sent.last < sent.first)

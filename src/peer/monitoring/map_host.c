@@ -144,6 +144,11 @@ int tracer_show(struct peer *p, const char *hex, size_t digits, bool json,
 	size_t n;
 	enum err e;
 
+	if (keys_are_edge(p->run.member.to_peers.keys)) {
+		buf_str(out, "this machine is an edge; trace the message on a "
+			     "full member\n");
+		return EXIT_FAILED;
+	}
 	for (n = 0; n < digits && n < sizeof lower; n++)
 		lower[n] = (char)tolower((unsigned char)hex[n]);
 	e = hub_find(p->run.member.hub, lower, n, &found, &id);

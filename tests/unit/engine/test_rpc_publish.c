@@ -45,8 +45,8 @@ bool __wrap_hub_wait_taken(struct hub *h, uint64_t seq, int64_t deadline_ms)
 	return false;
 }
 
-WRAP(machines_count);
-size_t __wrap_machines_count(const struct member *m)
+WRAP(machines_count_full);
+size_t __wrap_machines_count_full(const struct member *m)
 {
 	(void)m;
 	return machines;

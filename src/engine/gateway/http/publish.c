@@ -123,6 +123,9 @@ void api_publish(struct api *api, const struct http_request *q,
 
 	if (fault != nullptr)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
+	else if (publisher_check(api->me) != ERR_OK)
+		http_error(a, HTTP_FORBIDDEN, "refused",
+			   err_text(ERR_READ_ONLY));
 	else if (q->body_bytes > q->body_limit)
 		answer_too_large(q, a);
 	else if (api->requests >= API_REQUESTS_MAX)
