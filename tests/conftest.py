@@ -10,7 +10,6 @@ pytest.register_assert_rewrite(
 
 from fixtures import *  # noqa: E402,F401,F403
 from start_order import site  # noqa: E402,F401
-from tiers import (pytest_collection, pytest_collection_modifyitems,  # noqa: E402,F401
-                   pytest_xdist_make_scheduler)
+from tiers import pytest_collection, pytest_collection_modifyitems  # noqa: E402,F401
 
-pytest_plugins = ["late"]
+pytest_plugins = ["late", "workers"]

@@ -13,7 +13,6 @@ import sys
 import threading
 import time
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -35,16 +34,6 @@ def pytest_runtest_makereport(item, call):
     setattr(item, "report_" + call.when, report)
 
 
-@pytest.hookimpl(optionalhook=True, tryfirst=True)
-def pytest_xdist_newgateway(gateway):
-    """Keeps a worker's tests in its main thread, the only one that can handle signals.
-
-    xdist may ask a new worker for these facts. If that thread is not idle again when the tests
-    arrive, execnet starts another for them. Workers are local, so they need not be asked."""
-    gateway._rinfo = lambda: SimpleNamespace(platform=sys.platform, version_info=sys.version_info,
-                                             executable=sys.executable, cwd=os.getcwd())
-
-
 @contextlib.contextmanager
 def alarm_fails_the_test():
     def ring(*_):
@@ -53,7 +42,7 @@ def alarm_fails_the_test():
     with contextlib.ExitStack() as undo:
         if threading.current_thread() is threading.main_thread():
             undo.callback(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, ring))
-        else:  # nothing can interrupt this thread: the worker dies, and xdist names the test
+        else:  # nothing can interrupt this thread: the process dies
             faulthandler.register(signal.SIGALRM, sys.__stderr__, chain=True)
             undo.callback(faulthandler.unregister, signal.SIGALRM)
         yield

@@ -31,15 +31,3 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.skip(reason="needs root"))
     yield
     items.sort(key=lambda item: item.get_closest_marker("slow") is None)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config, log):
-    """Gives a worker only its next test. By default it gets a long run of neighboring tests, and
-    one worker is left with a whole file of slow ones while the others are idle."""
-    from xdist.scheduler import LoadScheduling
-
-    class OneByOne(LoadScheduling):
-        def _send_tests(self, node, num):
-            super()._send_tests(node, min(num, 2 - len(self.node2pending[node])))
-    return OneByOne(config, log) if config.getvalue("dist") == "load" else None

@@ -20,7 +20,10 @@ from machine_helpers import needs_root
 from net import PEER, wait_until
 
 pytestmark = pytest.mark.slow
-UNIQUE = f"app-{os.getpid()}"
+
+
+def unique_name():
+    return f"app-{os.getpid()}"
 
 
 @pytest.fixture
@@ -50,7 +53,7 @@ def rows_of(source, copy):
 def mounted_target(solo, **settings):
     """An agent examines the mounts of all processes, and recognizes replaced content by the name
     of its target. The agents of other tests must not take these mounts for their own."""
-    return solo.target(UNIQUE, path=solo.app, **settings)
+    return solo.target(unique_name(), path=solo.app, **settings)
 
 
 @contextlib.contextmanager
@@ -108,7 +111,7 @@ def test_a_process_in_a_chroot_hides_no_mount_of_its_namespace(solo):
 def test_harmless_mounts_do_not(solo):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
     solo.applies(mounted_target(solo), site)
-    namesake = folder(folder(solo.work / f".seedpeer-{UNIQUE}") / "app")
+    namesake = folder(folder(solo.work / f".seedpeer-{unique_name()}") / "app")
     with container(solo, solo.app, solo.app), container(solo, namesake, view):
         solo.applies(mounted_target(solo, timeout=1), folder(site, page="2"))
     with container(solo, solo.app, view) as seen:

@@ -1,8 +1,9 @@
-"""The time limit of each test, also on a busy machine."""
+"""The time limit of each test, and the workers that run tests side by side."""
 
 import signal
 import sys
 
+import pytest
 from build_helpers import ROOT, once
 
 pytestmark = once
@@ -14,11 +15,31 @@ def test_hangs():
     while True:  # after a stop, another thread may get the signal, which then ends no sleep
         time.sleep(0.1)
 """
-# As on a busy machine, a worker's main thread is late to become idle after a task.
-LATE = """import time
-from execnet.gateway_base import WorkerPool
-perform = WorkerPool._perform_spawn
-WorkerPool._perform_spawn = lambda *task: (perform(*task), time.sleep(0.3))
+OUTCOMES = """import os, pytest, signal, warnings
+@pytest.mark.parametrize("n", range(9))
+def test_passes(n, tmp_path): assert not list(tmp_path.iterdir())
+def test_dies(): os.kill(os.getpid(), signal.SIGKILL)
+def test_fails():
+    print("its output")
+    assert [1] == [2]
+def test_skips(): pytest.skip("no")
+def test_warns(): warnings.warn("beware")
+@pytest.fixture
+def leaky():
+    yield
+    raise OSError("left over")
+def test_leaks(leaky): pass
+"""
+INTERRUPTED = """import os, pathlib, pytest, signal, time
+@pytest.fixture
+def daemon():
+    yield
+    time.sleep(0.2)
+    pathlib.Path("stopped").touch()
+def test_waits(daemon):
+    %s
+    while True:
+        time.sleep(0.1)
 """
 IN_A_THREAD = """import pytest, threading
 threading.Thread(target=pytest.main, args=[["-sv"]]).start()
@@ -26,18 +47,22 @@ threading.Event().wait(60)
 """
 
 
-def run_tests(net, *arguments):
+def run_tests(net, *arguments, tests=TESTS):
     (net.directory / "conftest.py").write_text("from fixtures import *")
-    (net.directory / "test_two.py").write_text(TESTS)
-    return net.run(sys.executable, *arguments, env={
+    (net.directory / "test_two.py").write_text(tests)
+    return net.run(sys.executable, *arguments, start_new_session=True, env={
         "PYTHONPATH": ":".join(map(str, [net.directory, *ROOT.glob("tests/support/*")])),
         "PYTEST_ADDOPTS": "--basetemp=scratch",  # or it deletes the large folders of earlier runs
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
 
 
-def test_a_late_worker_fails_only_the_test_that_hangs(net):
-    (net.directory / "sitecustomize.py").write_text(LATE)
-    said = run_tests(net, "-m", "pytest", "-p", "xdist.plugin", "-v", "-n", "1").stdout.decode()
+def with_workers(net, count, tests):
+    done = run_tests(net, "-m", "pytest", "-p", "workers", "-n", str(count), tests=tests)
+    return done.returncode, done.stdout.decode()
+
+
+def test_a_worker_fails_only_the_test_that_hangs(net):
+    _, said = with_workers(net, 1, TESTS)
     assert "1 failed, 1 passed" in said and "TimeoutError: this test takes too long" in said, said
 
 
@@ -45,3 +70,18 @@ def test_outside_the_main_thread_a_hang_ends_the_process(net):
     done = run_tests(net, "-c", IN_A_THREAD)
     assert done.returncode == -signal.SIGALRM and b"test_passes PASSED" in done.stdout, done
     assert b"in test_hangs" in done.stderr
+
+
+@pytest.mark.parametrize("count", [1, 4])
+def test_workers_report_each_test_once_even_if_one_dies(net, count):
+    status, said = with_workers(net, count, OUTCOMES)
+    assert status == 1 and "2 failed, 11 passed, 1 skipped, 1 warning, 1 error" in said, said
+    for text in "worker ended with status -9", "its output", "assert [1] == [2]", "left over":
+        assert text in said
+
+
+@pytest.mark.parametrize("how", ["os.kill(os.getppid(), signal.SIGINT)",
+                                 "os.killpg(0, signal.SIGINT)"], ids=["timeout", "Ctrl-C"])
+def test_an_interrupted_run_ends_its_fixtures(net, how):
+    status, said = with_workers(net, 1, INTERRUPTED % how)
+    assert status == pytest.ExitCode.INTERRUPTED and (net.directory / "stopped").exists(), said
