@@ -35,6 +35,22 @@ static bool write_signers(const char *config, const struct buf *list)
 	return ok;
 }
 
+/* Prints the fingerprint of each key in the valid `list`. */
+static void print_fingerprints(struct buf *list)
+{
+	char *argv[] = { "ssh-keygen", "-lf", "-", nullptr }, output[ERROR_MAX];
+	char *copy = allocated(strdup(buf_said(list))), *rest = copy;
+
+	for (const char *line; *(line = strsep(&rest, "\n")) != '\0';) {
+		const char *key = line + release_find_key(line);
+
+		if (run_program(argv, key, strlen(key), KEYGEN_TIMEOUT_MS,
+				output))
+			printf("Signer: %s\n", output);
+	}
+	free(copy);
+}
+
 static bool run_systemctl(char *verb)
 {
 	char output[ERROR_MAX];
@@ -75,6 +91,9 @@ int command_setup(const struct arguments *a)
 	if (!signers_read(a->operands[0], true, &list) ||
 	    !trust_make_absolute(config, a->config, SYSTEM_CONFIG))
 		return EXIT_WITH(EXIT_USAGE);
+	/* Keys from a pipe, such as those of an invitation, were not seen. */
+	if (strcmp(a->operands[0], "-") == 0)
+		print_fingerprints(&list);
 	if (!trust_read_name_and_tags(config, &machine) ||
 	    !write_signers(config, &list))
 		return EXIT_WITH(EXIT_FAILED);

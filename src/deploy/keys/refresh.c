@@ -36,8 +36,9 @@ static int report_key_state(const struct keystore *k, const struct fetcher *f)
 		    k->key_path);
 	else if (state == KEY_REFUSED)
 		SAY("the seeds refuse the key in %s; run " PEER_COMMAND
-		    " join --update with a current join file" OR_FILTER,
-		    k->key_path);
+		    " join --update with a current %s" OR_FILTER,
+		    k->key_path,
+		    key_is_edge(&k->keys.v[0]) ? "invitation" : "join file");
 	if (k->notice.text == nullptr ||
 	    notice_distributes_key(&k->notice, &k->keys.v[0]))
 		return state == KEY_CURRENT ? EXIT_DONE : EXIT_FAILED;

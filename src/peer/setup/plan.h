@@ -19,6 +19,7 @@ struct plan {
 	/* The network keys that this machine will use, and those in the join
 	 * file. */
 	struct keyring keys, join_keys;
+	struct buf signers; /* the lines of signers in an invitation */
 	/* Set up systemd services, rather than files for the current user. */
 	bool system;
 	uid_t uid; /* The owner for the key file, or -1 for the current user. */

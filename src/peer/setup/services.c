@@ -2,11 +2,13 @@
 
 #include "base/commands.h"
 #include "base/path.h"
+#include "config/join_file.h"
 #include "io/net/translated.h"
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
 #include "io/settings/service_user.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <pwd.h>
 #include <spawn.h>
@@ -21,6 +23,7 @@
 #define UNIT_MAX 512
 #define SHOW_MS 30000
 #define RELOAD_MS 5000
+#define AGENT_SETUP_MS 300000 /* not tuned */
 
 static bool run_program(char *const *argv)
 {
@@ -318,4 +321,52 @@ void services_print_commands(struct plan *p)
 			print_command(p, "seed", p->config.seeds[i].name, " &");
 	print_command(p, "peer", "</dev/null", " &");
 	print_command(p, "peer", "doctor", "");
+}
+
+static bool has_signers(const struct plan *p)
+{
+	char path[PATH_MAX + sizeof JOIN_SIGNERS_FILE];
+	struct stat st;
+
+	snprintf(path, sizeof path, "%.*s" JOIN_SIGNERS_FILE,
+		 (int)(path_name(p->config_path) - p->config_path),
+		 p->config_path);
+	return lstat(path, &st) == 0 || errno != ENOENT;
+}
+
+/* An old or forged invitation must not undo the revocation of a signer, so it
+ * never changes a machine that is in use. */
+bool services_set_up_agent(struct plan *p)
+{
+	char program[PATH_MAX + sizeof "deploy"];
+	char *argv[] = { program, "setup", "-", "-c", p->config_path, nullptr };
+	struct spawn how = { .argv = argv,
+			     .envp = environ,
+			     .input = p->signers.data,
+			     .input_bytes = p->signers.len,
+			     .timeout_ms = AGENT_SETUP_MS,
+			     .stop_fd = -1,
+			     .shares_output = true };
+	struct spawn_end end = {};
+	enum err e;
+
+	if (p->signers.len == 0)
+		return true;
+	if (p->options->update || has_signers(p)) {
+		puts("The invitation's signers were not installed, because "
+		     "this machine is not new.");
+		return true;
+	}
+	snprintf(program, sizeof program, "%sdeploy", p->stem);
+	puts("\nThe invitation lets these keys run commands here as root:");
+	fflush(stdout);
+	e = spawn_run(&how, &end);
+	buf_free(&end.output);
+	if (e == ERR_OK && end.status == 0)
+		return true;
+	buf_fmt(&p->why,
+		"this machine has joined, but has no agent: %s setup: %s; "
+		"correct that, and run it with the signers' public keys",
+		program, e == ERR_OK ? "it has failed" : strerror(errno));
+	return false;
 }

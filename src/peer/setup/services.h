@@ -22,5 +22,8 @@ void services_load_key(struct plan *p);
 /* Prints the commands that start the daemons without systemd. With --update,
  * also reloads a running peer that has the current key. */
 void services_print_commands(struct plan *p);
+/* Runs `deploy setup` with the signers of an invitation, unless the machine has
+ * its own or this is an update. */
+bool services_set_up_agent(struct plan *p);
 
 #endif

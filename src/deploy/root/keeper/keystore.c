@@ -251,7 +251,7 @@ static bool write_key(const struct keystore *k, const struct keyring *keys,
 	if (path == k->key_path)
 		join_format_keys(keys, "", &text);
 	else
-		join_format(&k->config, keys, &text);
+		join_format(&k->config, keys, nullptr, &text);
 	ok = durable_replace(path, &text);
 	crypto_wipe(text.data, text.len);
 	return ok;

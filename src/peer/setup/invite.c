@@ -1,0 +1,123 @@
+#include "peer/setup/invite.h"
+
+#include "base/commands.h"
+#include "base/path.h"
+#include "config/join_file.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "io/os/modes.h"
+#include "io/settings/service_user.h"
+#include "io/transport/keys.h"
+
+#include <errno.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+/* Leaves room in a join file for the seeds, the keys and the prefixes. */
+constexpr size_t INVITED_SIGNERS_MAX = JOIN_FILE_MAX / 2;
+
+static bool refuse(struct buf *why, const char *reason)
+{
+	buf_str(why, reason);
+	return false;
+}
+
+/* An edge may write the records of its name, so it must not get a server's. */
+static bool check_name(const struct config *c, const char *name,
+		       struct buf *why)
+{
+	if (*c->security.key_file == '\0')
+		return refuse(why, "edges need a network key, and [security] "
+				   "key_file is not set");
+	if (strcasecmp(name, c->peer.about.name) == 0)
+		return refuse(why, "that is the name of this machine");
+	for (size_t i = 0; i < c->seed_count; i++)
+		if (strcasecmp(name, c->seeds[i].host) == 0)
+			return refuse(why, "that is the host of a seed, which "
+					   "needs the network key");
+	return true;
+}
+
+/* Reads the signers beside the configuration, if there are any. They decide who
+ * gets root on the edge, so no other user may be able to change them. */
+static bool read_signers(const char *config, struct buf *out, struct buf *why)
+{
+	SCOPED_BUF path = {};
+	const char *fault = nullptr;
+	struct stat st;
+	enum err e;
+
+	if (config == nullptr)
+		return true;
+	buf_add(&path, config, (size_t)(path_name(config) - config));
+	buf_str(&path, JOIN_SIGNERS_FILE);
+	if (stat(buf_said(&path), &st) != 0 && errno == ENOENT)
+		return true;
+	e = files_read_path(buf_said(&path), INVITED_SIGNERS_MAX, out);
+	if (e == ERR_SYSTEM && errno == EACCES)
+		fault = "cannot be read; run this as root";
+	else if (e == ERR_TOO_LONG)
+		fault = "is too long for an invitation";
+	else if (e != ERR_OK)
+		fault = e == ERR_SYSTEM ? strerror(errno) : err_text(e);
+	else if ((st.st_uid != 0 && st.st_uid != geteuid()) ||
+		 (modes_judged(&st) & 022) != 0)
+		fault = "another user can change it";
+	return fault == nullptr ||
+	       files_explain(why, buf_said(&path), fault) == ERR_OK;
+}
+
+static bool derive_keys(const struct config *c, const char *name,
+			struct keyring *keys, struct buf *why)
+{
+	if (keys_read(c->security.key_file, keys, why) != ERR_OK)
+		return false;
+	if (key_is_edge(&keys->v[0]))
+		return refuse(why, "this machine is an edge; run " PEER_COMMAND
+				   " invite on a server");
+	for (size_t i = 0; i < keys->n; i++)
+		keys->v[i] = key_for_edge(&keys->v[i], name);
+	return true;
+}
+
+/* Bypasses stdio, whose buffer would keep a copy of the keys. */
+static int print_invitation(const struct config *c, const struct keyring *keys,
+			    const struct buf *signers)
+{
+	SCOPED_BUF text = {};
+	bool ok;
+
+	/* A realloc would leave a copy of the keys too. */
+	buf_reserve(&text, JOIN_FILE_MAX);
+	join_format(c, keys, signers, &text);
+	errno = ENOMEM;
+	ok = !text.failed &&
+	     files_write_all(STDOUT_FILENO, text.data, text.len);
+	if (!ok)
+		complain("peer: cannot write the invitation: %s\n",
+			 strerror(errno));
+	crypto_wipe(text.data, text.len);
+	return ok ? EXIT_DONE : EXIT_OUTPUT;
+}
+
+int invite_run(const struct options *o)
+{
+	const struct config *c = &o->config;
+	const char *name = o->words[0];
+	SCOPED_BUF signers = {}, why = {};
+	struct keyring keys = {};
+	int status = EXIT_CONFIG;
+	bool ok = check_name(c, name, &why) &&
+		  read_signers(o->config_path, &signers, &why);
+
+	/* Only root can read the signers, and only their owner the keys. */
+	if (ok && service_user_has_key(o) && service_user_become() >= 0)
+		return EXIT_FAILED;
+	if (ok && derive_keys(c, name, &keys, &why))
+		status = print_invitation(c, &keys, &signers);
+	else
+		complain("peer: %s\n", buf_said(&why));
+	keyring_wipe(&keys);
+	return status;
+}
