@@ -13,7 +13,7 @@ _seedpeer_deploy()
 		[[ -n $command ]] || command=$(grep -xFe "$name" <<<"$commands")
 	done
 	case "$command $3 $2" in
-	*' --machine '*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $2 }') ;;
+	*' --machine '* | *' --full '*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $2 }') ;;
 	*' --user '*) names=$(compgen -u) ;;
 	*' --batch '* | *' --keep '* | *' --since '* | *' --tag '* | *' --wait '*) ;;
 	*' -c '* | *' --config '* | *' --sign '*) compopt -o default ;;

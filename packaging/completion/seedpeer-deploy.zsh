@@ -14,7 +14,7 @@ config=${typed[${typed[(i)(-c|--config)]}+1]/#\~/$HOME}
 run+=(${config:+-c} $config)
 
 case "$command $typed[-1] $PREFIX" in
-*' --machine '*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $2 }')) ;;
+*' --machine '* | *' --full '*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $2 }')) ;;
 *' --user '*) _users; return ;;
 *' --batch '* | *' --keep '* | *' --since '* | *' --tag '* | *' --wait '*) return ;;
 *' -c '* | *' --config '* | *' --sign '*) _files; return ;;

@@ -10,6 +10,7 @@ from deploy_fleet import DEPLOY, DeployFleet
 from deploy_lifeline import ALL_WORK, DIRECT, LifelineSite, firewall
 from deploy_operator import OperatedFleet, finish, signal_family
 from deploy_solo import Solo
+from exclusion import ExclusionSite
 from net import SLOW, wait_until
 from releases import peer_of
 
@@ -140,3 +141,17 @@ def test_the_progress_of_a_released_agent_extends_the_wait(net, released):
     source = fleet.work / "large"
     source.write_bytes(os.urandom(int(5e6 * SLOW)))  # twice the wait, at that rate
     fleet.push(fleet.target("app"), source, "--machine=b", "--wait", 10 * SLOW).expect("0 applied")
+
+
+def test_an_old_agent_stays_a_full_member_and_drafts_no_notice_beside_an_edge(net, released):
+    site = ExclusionSite(net, "alpha", "old", "shop", start=False)
+    alpha, old, shop = site.hosts
+    old.deploy_program = str(released / "bin/deploy")
+    site.boot()
+    done = site.rekey("--edge", "--machine", "old", "--machine", "shop")
+    done.expect("1 applied applied applied")
+    assert "old stays a full member, because it has an agent of an older release" in done.stderr
+    assert old.key() == alpha.key() and " edge shop " in shop.key()
+
+    alpha.deploy_program = old.deploy_program
+    site.assert_refused("nothing was changed", "rekey", "--force")

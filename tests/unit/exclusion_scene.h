@@ -6,7 +6,7 @@
  *
  * A list of keys reads "bakery key B at 1, ghost no key at 8". The time is
  * when the key was first seen, or the serial of the notice that has excluded
- * it. */
+ * it. The word "edge" may follow the time. */
 #ifndef EXCLUSION_SCENE_H
 #define EXCLUSION_SCENE_H
 
@@ -37,6 +37,7 @@ enum presence { LIVE, ABSENT, DUPLICATE, RUN_UNKNOWN, STARTED_AT_3 };
 struct member_spec {
 	const char *name;
 	enum presence presence;
+	bool edge; /* it has the address of an edge */
 };
 
 /* What a machine's agent reports about its keys. */
@@ -50,6 +51,7 @@ struct report_spec {
 	bool lacks_signer; /* it does not trust the draft's signer */
 	bool other_name;   /* the report's text names another machine */
 	const char *fault; /* the agent reports this instead of its keys */
+	bool knows_edges, runs_seed;
 };
 
 #define SCENE_MAX 3 /* members, reports, or offered notices */
@@ -103,6 +105,7 @@ static inline void parse_entries(const char *list, struct key_list *out)
 			assert_true(text_skip(&at, " no key"));
 		assert_true(text_skip(&at, " at "));
 		assert_true(text_number(&at, INT64_MAX, &e.time));
+		e.edge = text_skip(&at, " edge");
 		key_list_add(out, &e);
 		at += strspn(at, ", ");
 	}
@@ -127,7 +130,8 @@ static inline const char *shown_entries(const struct key_list *list)
 	for (size_t i = 0; i < list->count; i++) {
 		buf_str(&world.text, i > 0 ? ", " : "");
 		show_name_and_key(&list->at[i]);
-		buf_fmt(&world.text, " at %d", (int)list->at[i].time);
+		buf_fmt(&world.text, " at %d%s", (int)list->at[i].time,
+			list->at[i].edge ? " edge" : "");
 	}
 	return buf_said(&world.text);
 }
@@ -160,6 +164,8 @@ static inline const char *report_text(const struct report_spec *spec)
 	static char text[REPORT_MAX + 1];
 	struct member_key key = network_key('0' + spec->network_key);
 	struct machine_report r = { .serial = spec->notice_serial,
+				    .knows_edges = spec->knows_edges,
+				    .runs_seed = spec->runs_seed,
 				    .key_count =
 					    spec->two_network_keys ? 2 : 1 };
 
@@ -188,6 +194,7 @@ static inline const char *report_of(const void *scene, const char *name)
 static inline struct machine member_from(const struct member_spec *spec)
 {
 	struct machine m = { .since = "7",
+			     .edge = spec->edge,
 			     .absent = spec->presence == ABSENT,
 			     .duplicate = spec->presence == DUPLICATE };
 

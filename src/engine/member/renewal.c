@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "io/os/clock.h"
 #include "engine/member/hub/hub.h"
+#include "engine/member/reach.h"
 
 #include <sys/eventfd.h>
 
@@ -17,20 +18,28 @@ static int64_t pause_ms(void)
 	return PAUSE_MS + PAUSE_MS * chance / UINT8_MAX;
 }
 
-static void begin(struct renewal *r)
+static void begin(struct renewal *r, bool was_edge)
 {
-	if (r->me->hub != NULL)
-		hub_follow_keys(r->me->hub);
+	struct member *me = r->me;
+	bool promoted = was_edge && !keys_are_edge(me->to_peers.keys);
+
+	if (me->hub != NULL)
+		hub_follow_keys(me->hub);
+	/* A new full member is relayed at first. If the test cannot begin, it
+	 * stays so until its next start. */
+	if (me->hub != NULL && promoted && !addr_is_none(&me->memory.direct))
+		(void)!reach_retest(me);
 	r->next_ms = clock_ms() + pause_ms();
 }
 
 void renewal_reload(struct renewal *r)
 {
 	struct member *me = r->me;
+	bool was_edge = keys_are_edge(me->to_peers.keys);
 
 	if (me->to_peers.keys != NULL &&
 	    keys_reload_logged(me->to_peers.keys, me->log))
-		begin(r);
+		begin(r, was_edge);
 }
 
 /* Returns whether to reread the key file every second. A program that is no
@@ -44,7 +53,7 @@ void renewal_look(struct renewal *r)
 {
 	struct keys *k = r->me->to_peers.keys;
 	struct buf why = { 0 };
-	bool changed = false;
+	bool changed = false, was_edge = keys_are_edge(k);
 	eventfd_t times;
 
 	if ((eventfd_read(r->me->no_key_fd, &times) != 0 && !polls_file(r)) ||
@@ -53,7 +62,7 @@ void renewal_look(struct renewal *r)
 	r->read_ms = clock_ms();
 	if (keys_reload(k, &changed, &why) == ERR_OK && changed) {
 		keys_log(k, r->me->log);
-		begin(r);
+		begin(r, was_edge);
 	}
 	buf_free(&why); /* a file that is being written is read again later */
 }

@@ -4,6 +4,7 @@
 #include "engine/delivery/format.h"
 #include "engine/hooks/check.h"
 #include "engine/member/hub/hub.h"
+#include "engine/member/hub/hub_publishers.h"
 #include "engine/member/publisher.h"
 #include "engine/member/reach.h"
 #include "engine/member/report.h"
@@ -304,6 +305,20 @@ static int retire(void *ctx, const struct prompt_request *q, struct buf *b)
 	return prompt_fail(b, EXIT_FAILED, r.reason);
 }
 
+/* The operand is an age in ms. */
+static int show_publishers(void *ctx, const struct prompt_request *q,
+			   struct buf *b)
+{
+	uint64_t age_ms;
+
+	if (!decimal_read(q->text, q->bytes, UINT32_MAX, &age_ms))
+		return PROMPT_USAGE;
+	hub_list_publishers(((struct peer *)ctx)->run.member.hub,
+			    (int64_t)age_ms, b);
+	buf_char(b, '\n');
+	return EXIT_DONE;
+}
+
 static int manage_posts(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	return post_queues_command(&((struct peer *)ctx)->run.member, q, b);
@@ -441,6 +456,7 @@ const struct prompt_command console_commands[] = {
 	  prompt_reload },
 	{ "reach", NULL, NULL, reach_report },
 	{ "forget-excluded", NULL, NULL, retire },
+	{ "publishers", NULL, NULL, show_publishers },
 	{ "faults", NULL, NULL, show_faults },
 	{ "key-status", NULL, NULL, report_keys },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },

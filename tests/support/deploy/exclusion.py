@@ -22,6 +22,7 @@ from deploy_fleet import DeployFleet, DeployHost, Outcome
 from deploy_operator import signal_family
 from machine_helpers import machine
 from net import PEER, SEED, SLOW, ms, wait_until
+from noise import EdgeKey
 
 
 def new_network_key():
@@ -148,10 +149,12 @@ class ExclusionSite(DeployFleet):
         if start:
             self.boot()
 
-    def add(self, name, **settings):
-        """Creates a machine with the first network key, and does not start it."""
+    def add(self, name, edge=False, **settings):
+        """Creates a machine with the first network key, or with the key that an edge gets from
+        that. It does not start the machine."""
         host = machine(self.net, name, ExclusionHost, **{**self.settings, **settings})
-        host.configure(host.key_file("key", self.first_key))
+        host.configure(host.key_file(
+            "key", EdgeKey(self.first_key, name).line if edge else self.first_key))
         self.hosts.append(host.prepare(self, shared=False))
         return host
 

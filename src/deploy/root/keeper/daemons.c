@@ -3,6 +3,7 @@
 #include "deploy/root/run.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
+#include "wire/answer.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -29,15 +30,21 @@ static void restart_services(const char *kind)
 		SAY("cannot restart %s: %s", units, error_text());
 }
 
+/* A peer's full `status` might connect to every member. */
+static const char *status_command(const struct keystore *k, const char *kind)
+{
+	if (strcmp(kind, "peer") != 0)
+		return "status";
+	return key_is_edge(&k->keys.v[0]) ? "status local" : "key-status";
+}
+
 /* Adds the daemon at socket `path` to *count, and returns whether it answers
- * with outdated keys. A peer is asked only for `key-status`, because its full
- * `status` might connect to every member. */
+ * with outdated keys. */
 static bool check_daemon_keys(const struct keystore *k, const char *kind,
 			      char *path, enum remedy remedy,
 			      struct daemons *count)
 {
-	const char *command =
-		strcmp(kind, "peer") == 0 ? "key-status" : "status";
+	const char *command = status_command(k, kind);
 	SCOPED_BUF answer = {};
 	int status = 0;
 	enum err e =
@@ -46,6 +53,8 @@ static bool check_daemon_keys(const struct keystore *k, const char *kind,
 		       report_status_matches_keys(buf_said(&answer), &k->keys);
 
 	count->current += current;
+	count->has_queue |=
+		answer_field(buf_said(&answer), "unacknowledged").number > 0;
 	/* A refused connection means a stale socket of a killed daemon. */
 	count->other += !current && e != ERR_REFUSED;
 	if (e == ERR_OK && !current && remedy != REMEDY_NONE)

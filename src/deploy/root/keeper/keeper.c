@@ -135,6 +135,8 @@ static bool update_daemon_keys(struct keeper *k)
 	}
 	if (k->switching && seeds.other == 0)
 		drop_excluded_from_seeds(s);
+	k->runs_seed = seeds.current > 0;
+	k->has_queue = peers.has_queue;
 	k->switching = ours && seeds.other > 0;
 	if (seeds.other + peers.other > 0)
 		return FAIL("a local daemon is silent, of an old release, or "
@@ -148,7 +150,10 @@ static void write_key_report(struct keeper *k)
 {
 	const struct keystore *s = &k->store;
 	struct machine_report r = { .key_count = s->keys.n,
-				    .serial = s->notice.head.serial };
+				    .serial = s->notice.head.serial,
+				    .knows_edges = true,
+				    .runs_seed = k->runs_seed,
+				    .has_queue = k->has_queue };
 
 	FORMAT(r.name, "%s", s->own.name);
 	FORMAT(r.key, "%s", s->own.public_key);

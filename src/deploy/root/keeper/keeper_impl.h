@@ -29,6 +29,7 @@ struct keeper {
 	/* The configuration folder loses its changes at each boot, so only the
 	 * signers in boot.signers will last. */
 	bool forgets;
+	bool runs_seed, has_queue; /* for the report, as of the last review */
 	struct mark_file boot;
 	int64_t poll_ms;
 	char warning[ERROR_MAX];
