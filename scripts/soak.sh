@@ -25,7 +25,7 @@
 #   distance    the README's commands from a shop at 80, 300 and 650 ms, also by proxy (ROUNDS=10)
 #   years       a network that is five years old, compared with a new one
 #   memory      a daemon with a full store and full values, under a limit; needs root
-#   routers     300 machines behind NAT, also with a third off
+#   routers     300 machines behind NAT, also with a third off; 400 edges, also with a server down
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   web-servers gunicorn, uvicorn, Node and nginx answer queries, and die meanwhile
 #   late        all process tests and the demo, with programs that are late on purpose

@@ -1,6 +1,6 @@
 """Three servers behind 1:1 NAT, and many machines with default settings behind routers.
 
-ROUTERS=10 makes the tests of 300 machines smaller.
+ROUTERS=10 makes the tests of hundreds of machines smaller.
 """
 
 import json
@@ -13,7 +13,9 @@ from collections import Counter
 from pathlib import Path
 
 import hosts
+import noise
 import pytest
+from local_host import KEY
 from net import SLOW, wait_until
 from routers import all_answer, shops
 
@@ -159,3 +161,104 @@ def test_steady_traffic_of_300_idle_machines(net, figures):
         for till in tills:
             till.process.kill()  # stopped in turn, they would keep replacing their links
         assert steady < 80
+
+
+def start_edges(tills):
+    for till in tills:
+        till.configure(till.key_file("key", noise.EdgeKey(KEY, till.name).line))
+        till.up()
+
+
+def linked_edges(servers):
+    return [server.status().get("edges", 0) for server in servers]
+
+
+def check_service(report, when, asker, count, absent=0):
+    """Checks that `count` machines answer a query, and apply a new value."""
+    wanted = Counter(ok=count, absent=absent)
+    seconds = seconds_until(
+        lambda: results(asker, "query", "ping", "--all", "--wait=10") == wanted, "all answer")
+    report(f"{when}: all answer a query after {seconds:.1f} s")
+    seconds = command_seconds(Counter(applied=count), asker, "put", "app.site", when, "--applied",
+                              f"--expect={count}")
+    report(f"{when}: all apply a value in {seconds:.1f} s")
+
+
+def test_400_edges(net, report):
+    signal.alarm(int(900 * SLOW))  # replaces the time limit of slow tests
+    with shops(net, ROUTERS, 4, cloud=True) as (network, servers, tills):
+        alpha, beta, gamma = servers
+        start_edges(tills)
+        seconds_until(lambda: sum(linked_edges(servers)) == len(tills), "all are linked")
+        report(f"{len(tills)} edges on three servers: {linked_edges(servers)}")
+        assert max(linked_edges(servers)) < len(tills) / 3 + 5 * len(tills) ** 0.5 / 2
+        check_service(report, "all on", alpha, len(tills) + 3)
+        assert {till.file("app.site") for till in tills} == {"all on"}
+
+        network.cut([gamma.number])
+        seconds = seconds_until(lambda: sum(linked_edges([alpha, beta])) == len(tills),
+                                "two servers carry all")
+        report(f"after {seconds:.0f} s on two servers: {linked_edges([alpha, beta])}")
+        check_service(report, "one server down", alpha, len(tills) + 2, absent=1)
+        assert {till.file("app.site") for till in tills} == {"one server down"}
+        report(f"a server has {alpha.process.threads()} threads and "
+               f"{resident_megabytes(alpha.process):.0f} MB")
+        assert [server.status()["rejected"]["edge"] for server in (alpha, beta)] == [0, 0]
+        for till in tills:
+            till.process.kill()
+
+
+def test_200_edges_on_thin_lines_return_to_a_restarted_server(net, report):
+    signal.alarm(int(900 * SLOW))  # replaces the time limit of slow tests
+    with shops(net, ROUTERS, 2) as (network, servers, tills):
+        alpha = servers[0]
+        for server in servers[1:]:
+            server.down()
+        start_edges(tills)
+        seconds_until(lambda: linked_edges([alpha]) == [len(tills)], "all are linked")
+        alpha.load({f"price.{number}": str(number) for number in range(2000)})
+        for router in {till.number for till in tills}:
+            network.limit_line(router, "128kbit", "64kbit")
+        for program in alpha.process, alpha.seed:
+            program.kill()
+        alpha.start_seed()
+        alpha.up()
+        assert alpha.run("send", "back").returncode in (0, 69)  # no neighbor acknowledges it
+        seconds = seconds_until(lambda: linked_edges([alpha]) == [len(tills)], "all return")
+        report(f"{len(tills)} edges are back after {seconds:.0f} s")
+        check_service(report, "restarted", alpha, len(tills) + 1, absent=2)
+        seconds_until(lambda: all(till.file("messages") == "back\n" for till in tills),
+                      "all have the message")
+        for till in tills:
+            till.process.kill()
+
+
+def test_only_a_slow_edge_has_a_gap_in_a_burst_beyond_the_store(net, report):
+    count, line = 3200, b"x" * 60000 + b"\n"  # three stores
+    with shops(net, 4, 1) as (network, servers, tills):
+        alpha, (slow, *healthy) = servers[0], tills
+        for machine in *servers, *tills:
+            machine.configure({"hooks.message_topics": "none"})
+        for server in servers:
+            server.down()
+            server.up()
+        start_edges(tills)
+        seconds_until(lambda: sum(linked_edges(servers)) == len(tills), "all are linked")
+        reader = slow.command("receive", "--json")
+        slow.wait_clients(1)
+        network.limit_line(slow.number, "1mbit", "1mbit")
+        began = time.monotonic()
+        assert alpha.run("send", input=line * count, timeout=300).returncode == 0
+        seconds_until(lambda: all(m.status()["delivered"] == count for m in healthy),
+                      "the healthy edges have all")
+        report(f"healthy edges have the burst after {time.monotonic() - began:.0f} s; the largest "
+               f"server has {max(resident_megabytes(m.process) for m in servers):.0f} MB")
+        network.free_line(slow.number)
+
+        def accounted():
+            status = slow.status()
+            return status["delivered"] + status["lost"]
+        seconds_until(lambda: accounted() == count, "the slow edge knows what it has lost")
+        wait_until(lambda: b'"event":"gap"' in reader.out(), 30)
+        assert [m.status()["lost"] > 0 for m in tills] == [True, False, False, False]
+        assert [m.status()["lost"] for m in servers] == [0, 0, 0]

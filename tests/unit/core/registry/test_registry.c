@@ -595,7 +595,7 @@ TEST(samples_have_four_direct_addresses_and_no_others_for_older_askers)
 
 	for (uint8_t i = 0; i < 250; i++) {
 		uint8_t name[ADDR_RELAYED_BYTES] = { i };
-		struct identity id = { 1, addr_relayed(name, 1) };
+		struct identity id = { 1, addr_relayed(name, 4000) };
 
 		assert_int_equal(put_run(r, id, 0), ERR_OK);
 	}
@@ -637,5 +637,37 @@ TEST(a_name_is_unique_while_no_other_address_has_it)
 	assert_false(registry_is_unique(r, &office.addr, "office"));
 	assert_true(registry_remove(r, &recovered.id));
 	assert_true(registry_is_unique(r, &office.addr, "office"));
+	registry_free(r);
+}
+
+static struct identity edge(uint8_t n)
+{
+	return (struct identity){ 1, edge_address(&(struct edge_id){ { n } }) };
+}
+
+TEST(samples_and_their_count_omit_edges_in_every_state)
+{
+	struct registry *r = registry_of(100);
+	struct identity checked = edge(0), lapsed[100];
+	struct addr out[100];
+
+	for (uint8_t i = 0; i < 20; i++) {
+		assert_int_equal(put_run(r, edge(i), 0), ERR_OK);
+		put(r, i / 4, i / 4 + 1, 0);
+	}
+	assert_int_equal(registry_verify_begin(r, &checked, NULL, 0), ERR_OK);
+	assert_false(registry_verify_end(r, &checked, true, 0));
+	assert_true(removes(r, edge(1)));
+	assert_int_equal(registry_count(r), 24);
+	assert_int_equal(registry_count_full(r), 5);
+	assert_int_equal(registry_sample(r, &checked.addr, 0, 100, out), 5);
+	for (size_t i = 0; i < 5; i++)
+		assert_false(addr_is_edge(&out[i]));
+	assert_int_equal(registry_lapsed(r, 0, 100, lapsed), 0);
+	assert_int_equal(registry_lapsed(r, 2 * LEASE_MS, 100, lapsed), 24);
+	assert_int_equal(registry_renew(r, &checked, 2 * LEASE_MS), ERR_OK);
+	assert_int_equal(registry_sample(r, NULL, 2 * LEASE_MS, 100, out), 0);
+	assert_int_equal(registry_lapsed(r, 2 * LEASE_MS, 100, lapsed), 23);
+	assert_int_equal(registry_lapsed(r, 4 * LEASE_MS, 100, lapsed), 24);
 	registry_free(r);
 }

@@ -1,6 +1,7 @@
 /* Which machines a seed remembers. */
 #include "core/tables/machine_list.h"
 
+#include "base/edge.h"
 #include "test.h"
 
 #include <stdio.h>
@@ -58,4 +59,57 @@ TEST(a_merge_replaces_nothing)
 	machine_list_merge(&full, &other);
 	assert_int_equal(two.changes, 2);
 	assert_int_equal(full.changes, MACHINES_MAX);
+}
+
+static struct member_record edge(unsigned name)
+{
+	struct member_record m = machine(name, 0);
+
+	m.id.addr = edge_address(&(struct edge_id){ { (uint8_t)name } });
+	return m;
+}
+
+static bool has(const struct machine_list *l, struct member_record m)
+{
+	return machine_list_has(l, "", &m.id.addr);
+}
+
+TEST(edges_and_full_members_do_not_crowd_each_other_out)
+{
+	struct machine_list l = list_of(MACHINES_MAX);
+	struct member_record m;
+
+	for (unsigned i = 100; i < 200; i++) {
+		m = edge(i);
+		machine_list_put(&l, &m);
+	}
+	assert_false(has(&l, machine(MACHINE_EDGES_MAX, MACHINE_EDGES_MAX)));
+	assert_true(has(&l, machine(5, 5)));
+	assert_false(has(&l, edge(195)));
+	for (uint16_t i = 300; i < 400; i++) {
+		m = machine(i, i);
+		machine_list_put(&l, &m);
+	}
+	assert_true(has(&l, edge(196)));
+	assert_true(has(&l, edge(199)));
+}
+
+TEST(renewals_and_merges_add_edges_only_up_to_their_share)
+{
+	struct machine_list l = list_of(2);
+	struct member_record m;
+
+	for (unsigned i = 0; i < 20; i++) {
+		m = edge(100 + i / 2);
+		machine_list_renew_edge(&l, &m);
+	}
+	machine_list_merge(&l, &m);
+	assert_int_equal(l.changes, 2 + MACHINE_EDGES_MAX);
+	m = machine(3, 3);
+	machine_list_merge(&l, &m);
+	assert_true(has(&l, m));
+	m = edge(1); /* a full member has become an edge */
+	machine_list_renew_edge(&l, &m);
+	assert_true(has(&l, m));
+	assert_false(has(&l, machine(1, 1)));
 }
