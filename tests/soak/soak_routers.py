@@ -238,7 +238,7 @@ def test_only_a_slow_edge_has_a_gap_in_a_burst_beyond_the_store(net, report):
     with shops(net, 4, 1) as (network, servers, tills):
         alpha, (slow, *healthy) = servers[0], tills
         for machine in *servers, *tills:
-            machine.configure({"hooks.message_topics": "none"})
+            machine.configure({"hooks.message_topic": "none"})
         for server in servers:
             server.down()
             server.up()

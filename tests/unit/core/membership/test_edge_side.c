@@ -16,6 +16,7 @@ static void accept_dial(struct fixture *f, struct effect dial)
 		     &(struct msg_peer_reply){ PEER_ACCEPTED,
 					       { 7000, dial.dial.to },
 					       .values = true,
+					       .ids = true,
 					       LINK_OFFERS });
 }
 
