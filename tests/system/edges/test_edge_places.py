@@ -22,12 +22,13 @@ def test_a_sole_server_counts_as_alone_and_its_edge_never_does(net):
     status = alpha.status()
     assert (status["neighbors"], sum(status["rejected"].values())) == (0, 0)
     assert f"join {shop.address}" not in alpha.process.synced_log()
+    assert alpha.run("receive", "--topic=none", "--wait=2").returncode == 0
 
     shop.down()
     alpha.down()
     wait_until(lambda: not net.known(), what="the seed lists nobody")
     shop.up()
-    assert shop.run("receive", "--from-now", "--wait=1").returncode == 69
+    assert shop.run("receive", "--topic=none", "--wait=2").returncode == 69
 
 
 def test_a_seed_remembers_an_edge_once_its_table_is_complete(net):
