@@ -30,7 +30,8 @@ static inline bool is_edge_slot(uint8_t slot)
 
 #define SLOT_SET_WORDS 4
 
-/* This is no _BitInt, which GCC lacks on 32-bit ARM. */
+/* A bit for each slot. Use it only where edges take part: each run and each
+ * want holds several sets, which as a link_set cost a sixteenth. */
 struct slot_set {
 	uint64_t words[SLOT_SET_WORDS];
 };

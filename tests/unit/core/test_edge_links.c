@@ -177,7 +177,8 @@ FIXTURE_TEST(the_loss_of_an_edge_is_only_reported)
 	assert_int_equal(f->node->m.overlay.candidate_count, 1);
 	assert_int_equal(f->node->g.settling.return_ms, 0);
 	assert_true(tick_until(f, EF_DEATH, 2000));
-	assert_true(addr_is_edge(&effect_one(f, EF_DEATH)->death.death.id.addr));
+	assert_true(
+		addr_is_edge(&effect_one(f, EF_DEATH)->death.death.id.addr));
 }
 
 /* --- frames --- */
@@ -551,7 +552,8 @@ FIXTURE_TEST(a_congested_or_new_link_inherits_no_backlog)
 	assert_int_equal(stream(f), BATCH);
 }
 
-/* Returns the bytes in the store after a burst that the neighbor has brought. */
+/* Returns the bytes in the store after a burst that the neighbor has brought.
+ */
 static uint64_t kept_of_burst(struct fixture *f)
 {
 	for (uint64_t end = newest + 5000; newest < end;)

@@ -88,6 +88,18 @@ TEST(a_link_in_the_lan_is_all_that_an_edge_needs)
 	fixture_free(f);
 }
 
+TEST(an_edge_asks_its_full_member_for_no_peers_if_the_seeds_are_silent)
+{
+	struct fixture *f = edge_linked_to(number_addr(1));
+
+	step(f, &(struct event){ EV_MOVE, .port = EDGE_PORT });
+	accept_dial(f, *effect_one(f, EF_DIAL));
+	seed_silent(f, (struct question){ 0, ASK_REGISTER });
+	assert_int_equal(node_neighbor_count(f->node), 1);
+	assert_null(said(f, MSG_GET_PEER_LIST));
+	fixture_free(f);
+}
+
 TEST(an_edge_accepts_no_link_and_keeps_its_address)
 {
 	struct fixture *f = edge_new();
