@@ -1,6 +1,16 @@
 #include "io/log/figures.h"
 #include "seed/seed.h"
 
+static size_t count_edges(struct seed *s)
+{
+	size_t n;
+
+	mutex_lock(&s->mu);
+	n = registry_count(s->registry) - registry_count_full(s->registry);
+	mutex_unlock(&s->mu);
+	return n;
+}
+
 void seed_tell(void *ctx, struct figures *f)
 {
 	struct seed *s = ctx;
@@ -10,6 +20,7 @@ void seed_tell(void *ctx, struct figures *f)
 	/* clang-format off */
 	const struct figure all[] = {
 	GAUGE("count", "listed_peers", "Peers in the list", seed_count_listed(s)),
+	GAUGE("edges", "listed_edges", "Edges among the peers in the list", count_edges(s)),
 	COUNTER("registers", "registers", "Registrations answered, including renewals", atomic_load(&c->registers)),
 	COUNTER("lists", "lists", "Peer lists sent", atomic_load(&c->lists)),
 	COUNTER("deaths", "deaths", "Deaths reported by peers", atomic_load(&c->deaths)),

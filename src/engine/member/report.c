@@ -79,10 +79,39 @@ static void append_neighbor_json(struct buf *b, const struct neighbor *v,
 static void explain_no_neighbors(struct buf *b, struct member *me)
 {
 	const char *why = seeds_trouble(me->seeds);
+	struct node_stats stats = hub_stats(me->hub);
 
-	buf_fmt(b, "0 neighbors, %s\n",
-		why != nullptr ? why + strlen(SEEDS_ALONE)
-			       : "and no seed knows another peer");
+	if (stats.no_place)
+		why = "because no full member has a free place for this edge";
+	else if (why != nullptr)
+		why += strlen(SEEDS_ALONE);
+	else if (stats.edges > 0 || keys_are_edge(me->to_peers.keys))
+		why = "and no seed knows another full member";
+	else
+		why = "and no seed knows another peer";
+	buf_fmt(b, "0 neighbors, %s\n", why);
+}
+
+/* Lists the linked edges, if there are any. They are no neighbors, so the JSON
+ * lines of `peers` leave them out. */
+static void show_edges(struct buf *b, struct hub *hub,
+		       const struct snapshot *names)
+{
+	struct addr v[EDGE_SLOTS];
+	size_t n = hub_edges(hub, v);
+
+	if (n > 0)
+		buf_fmt(b, "%zu of %d places for edges are used\n", n,
+			EDGE_SLOTS);
+	for (size_t i = 0; i < n; i++) {
+		const struct member_record *m = snapshot_find(names, &v[i]);
+
+		buf_fmt(b, "  %s",
+			m != nullptr ? snapshot_place(m).s
+				     : addr_text(&v[i]).s);
+		snapshot_label(names, &v[i], true, b);
+		buf_char(b, '\n');
+	}
 }
 
 int report_peers(void *member, const struct prompt_request *q, struct buf *b)
@@ -107,6 +136,8 @@ int report_peers(void *member, const struct prompt_request *q, struct buf *b)
 			show_neighbor(b, &v[i], since_ms, &names);
 		buf_char(b, '\n');
 	}
+	if (!json)
+		show_edges(b, me->hub, &names);
 	snapshot_free(&names);
 	return PROMPT_DONE;
 }

@@ -76,6 +76,8 @@ bool selection_check(struct selection s, const struct snapshot *list,
 		buf_fmt(why, "no member%s is named %.*s",
 			*s.tags != '\0' ? " with these tags" : "", (int)n,
 			s.names);
+		if (list->lacks_edges)
+			buf_str(why, "; an edge reaches only full members");
 		if (list->doubt != nullptr)
 			buf_fmt(why, "; %s", list->doubt);
 		suggest_name(list, s.names, n, why);

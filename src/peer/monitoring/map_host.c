@@ -10,6 +10,8 @@
 #include "io/transport/distance.h"
 
 #include <ctype.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
 #define MESSAGES_SHOWN 50
 #define TEXT_SHOWN 4096
@@ -24,6 +26,11 @@ static void fill_own_view(void *ctx, const struct msg_look *m,
 	SCOPED_BUF texts = {};
 
 	hub_view(me->hub, m, room, out);
+	if (m->edges) {
+		out->view.edges.v = room + out->view.peers.n;
+		out->view.edges.n =
+			hub_edges(me->hub, room + out->view.peers.n);
+	}
 	if (me->view_values != nullptr)
 		me->view_values(me->values, m, &out->view, &texts, nullptr);
 }
@@ -87,17 +94,52 @@ static void append_message_json(struct buf *b, const struct slice *one,
 	message_clear(&m);
 }
 
-/* Appends the latest messages as a JSON array, newest first. */
+/* A message of the history, and its place in the page's list. */
+struct dated_message {
+	const struct slice *message;
+	int64_t time_ms;
+};
+
+/* A publisher's clock may be ahead, but no message is newer than its arrival.
+ */
+static struct dated_message date_message(const struct history_entry *e)
+{
+	struct dated_message d = { &e->v, e->wall_ms };
+	struct message m;
+
+	if (codec_open(e->v.batch, e->v.first, &m) == ERR_OK) {
+		d.time_ms = MIN(d.time_ms, m.message.time_ms);
+		message_clear(&m);
+	}
+	return d;
+}
+
+/* Messages of the same millisecond keep the history's order, reversed. */
+static int compare_newest_first(const void *a, const void *b)
+{
+	const struct dated_message *x = a, *y = b;
+
+	if (x->time_ms != y->time_ms)
+		return x->time_ms > y->time_ms ? -1 : 1;
+	return (x->message < y->message) - (x->message > y->message);
+}
+
+/* Appends the latest messages as a JSON array, newest first. The history has
+ * them as they arrived, which after an absence is by publisher. */
 static void append_recent_messages(void *ctx, bool texts, struct buf *out)
 {
 	struct peer *p = ctx;
 	struct history_entry v[HISTORY_MAX];
+	struct dated_message sorted[HISTORY_MAX];
 	unsigned n = history_copy(&p->run.member.history, v);
 
+	for (unsigned i = 0; i < n; i++)
+		sorted[i] = date_message(&v[i]);
+	qsort(sorted, n, sizeof *sorted, compare_newest_first);
 	buf_char(out, '[');
 	for (unsigned i = 0; i < n && i < MESSAGES_SHOWN; i++) {
 		buf_str(out, i > 0 ? "," : "");
-		append_message_json(out, &v[n - 1 - i].v, texts);
+		append_message_json(out, sorted[i].message, texts);
 	}
 	buf_char(out, ']');
 	for (unsigned i = 0; i < n; i++)
@@ -145,8 +187,7 @@ int tracer_show(struct peer *p, const char *hex, size_t digits, bool json,
 	enum err e;
 
 	if (keys_are_edge(p->run.member.to_peers.keys)) {
-		buf_str(out, "this machine is an edge; trace the message on a "
-			     "full member\n");
+		buf_str(out, MAP_EDGE_CANNOT_TRACE "\n");
 		return EXIT_FAILED;
 	}
 	for (n = 0; n < digits && n < sizeof lower; n++)

@@ -5,13 +5,14 @@
 TEST(malformed_and_later_vitals_are_ignored)
 {
 	static const char *const rows[][2] = {
-		{ "", ",,,,,,,,,,,,,,,,,,,,,,," },
-		{ "7,,0,5", "7,,0,,,,,,,,,,,,,,,,,,,,," },
+		{ "", ",,,,,,,,,,,,,,,,,,,,,,,,,," },
+		{ "7,,0,5", "7,,0,,,,,,,,,,,,,,,,,,,,,,,," },
 		{ "x,-1,1.5,9223372036854775808,2,",
-		  ",,,,2,,,,,,,,,,,,,,,,,,," },
+		  ",,,,2,,,,,,,,,,,,,,,,,,,,,," },
 		{ ",,,,,,,,,,,,,,,,,1,2,3,a b c;,5,",
-		  ",,,,,,,,,,,,,,,,,1,2,3,a b c;,,," },
-		{ ",,,,,,,,,,,,,,,,,,,,,1,7,8,", ",,,,,,,,,,,,,,,,,,,,,1,7," },
+		  ",,,,,,,,,,,,,,,,,1,2,3,a b c;,,,,,," },
+		{ ",,,,,,,,,,,,,,,,,,,,,1,7,0,3,1,8,",
+		  ",,,,,,,,,,,,,,,,,,,,,1,7,0,3,1," },
 	};
 
 	EACH_ROW (i, rows) {
@@ -108,6 +109,7 @@ TEST(the_vitals_keep_their_order)
 		"values_complete values_full unknown_values hooks_failed "
 		"member_hook_failed messages_unacknowledged messages_lost "
 		"queries queries_failed relay_lines quota_of_files_percent "
-		"posts_waiting post_queues_failing message_hook_failed ");
+		"posts_waiting post_queues_failing message_hook_failed "
+		"edge_no_place seeds only_full_member ");
 	buf_free(&b);
 }

@@ -15,12 +15,14 @@ struct seed_answer {
 	struct addr who;
 	/* Valid if `e` is ERR_OK. The caller frees it with message_clear. */
 	struct message reply;
+	uint64_t edges; /* those that it lists, and that `reply` omits */
 };
 
 /* Asks all seeds of c in parallel, so that silent ones share one timeout. v has
- * an element for each seed. */
+ * an element for each seed. `with_edges` costs a second request. */
 void list_ask_seeds(const struct config *c, const struct greeting *g,
-		    const struct addr *from, struct seed_answer *v);
+		    const struct addr *from, bool with_edges,
+		    struct seed_answer *v);
 
 /* Adds the output of --list to *b, and a warning, if any, to *notice. Returns
  * the exit status. Any thread. */
