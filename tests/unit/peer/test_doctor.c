@@ -1,4 +1,5 @@
 #include "peer/cmd/doctor/doctor.h"
+#include "wire/release_number.h"
 
 #include "test.h"
 
@@ -49,6 +50,6 @@ TEST(releases_before_0_17_0_are_too_old_to_link)
 	};
 
 	EACH_ROW (i, rows)
-		assert_int_equal(doctor_is_too_old_to_link(rows[i].version),
+		assert_int_equal(doctor_is_older(rows[i].version, LINK_FLOOR),
 				 rows[i].is_too_old);
 }
