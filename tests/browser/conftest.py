@@ -66,6 +66,12 @@ class Page:
         ActionChains(self.driver, duration=0).move_to_element(element).perform()
         self.wait(f"all('{selector}')[0].matches(':hover')")
 
+    def tap(self, selector):
+        """Clicks whatever is on top at the middle of that element."""
+        self.run("const box = all(arguments[0])[0].getBoundingClientRect();"
+                 "document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2)"
+                 ".dispatchEvent(new MouseEvent('click', { bubbles: true }))", selector)
+
     def shows(self, selector, text):
         wait_until(lambda: text in self.text(selector), what=f"{text!r} in {selector}")
 

@@ -6,6 +6,7 @@
 """
 
 import contextlib
+import itertools
 import json
 import random
 import sys
@@ -63,14 +64,29 @@ class MockNetwork:
         spare = [{a, b} for a in orphans for b in orphans if a < b and {a, b} not in self.links]
         self.links.update(map(frozenset, spare[:1]))
 
+    def add_edges(self, count):
+        """Names the peers server1 and so on, and spreads edges over them. Returns the edges."""
+        servers = list(self.peers)
+        for i, server in enumerate(self.peers.values()):
+            server["name"] = f"server{i + 1}"
+        for i in range(count):
+            address = f"[febf:{self.chance.getrandbits(16):x}:{i + 1:x}::]:1"
+            self.peers[address] = {**self.peers[servers[0]], "name": f"shop{i + 1}",
+                                   "relayed": True, "edge": True, "tags": {"role": "shop"}}
+            self.links.add(frozenset((address, servers[i % len(servers)])))
+        return list(self.peers)[len(servers):]
+
     def map(self):
         index = {a: i for i, a in enumerate(self.peers)}
         ends = {a: [] for a in self.peers}
+        edges = {a: [] for a in self.peers}  # only a full member reports the link to an edge
         for link in self.links:
-            for a in link:
-                ends[a] += [index[b] for b in link if b != a and b in index]
+            for a, b in itertools.permutations(link & index.keys()):
+                if not self.peers[a].get("edge"):
+                    (edges if self.peers[b].get("edge") else ends)[a].append(index[b])
         listed = list(range(len(self.seeds)))
-        peers = [{"a": a, "seeds": listed, "links": ends[a] * peer["up"], **peer}
+        peers = [{"a": a, "seeds": listed, "links": ends[a] * peer["up"],
+                  "edges": edges[a] * peer["up"], **peer}
                  for a, peer in self.peers.items()]
         seeds = [{"count": len(peers), **seed} if seed["up"] else seed for seed in self.seeds]
         return {"via": self.address(0), "role": "peer", "took_ms": 21, "age_ms": 100,

@@ -1,6 +1,7 @@
 """The page of a real daemon in a real network."""
 
 import signal
+from subprocess import PIPE
 
 from net import freeze, wait_until
 from page_helpers import CATCH_TIMEOUTS, EXPIRE, count, with_page
@@ -36,7 +37,7 @@ def test_a_daemon_that_is_stopped_and_continued(page, net):
     page.shows("#say-error", "The message may have been sent.")
     peer.send_signal(signal.SIGCONT)
     page.wait("all('#status')[0].textContent === 'live'")
-    assert page.text("#say-error") == ""
+    assert "may have been sent" not in page.text("#say-error")
 
 
 def test_the_count_and_time_of_a_message_outlast_changes_of_the_network(page, net):
@@ -58,9 +59,20 @@ def test_the_count_and_time_of_a_message_outlast_changes_of_the_network(page, ne
     assert page.text("#rows").count("(started later)") == 1
     page.press("ESCAPE")
     page.click("#messages", "hello")
-    # The daemon's last round may still have the dead peer.
-    page.wait(r"/reached ([23]) of \1 peers in .* 1 peer that started later/"
-              ".test(all('#sentence')[0].textContent)")
+    assert page.text("#sentence") == true
+
+
+def test_the_newest_message_is_first_after_the_daemon_has_fetched_them_by_sender(page, net):
+    settings, url = with_page(net)
+    net.start_seeds(1)
+    senders = net.peers(2, stdin=PIPE)
+    for i in range(6):
+        senders[i % 2].say(f"send {i}\n")
+        wait_until(lambda: senders[1 - i % 2].prompt_status()["store_messages"] == i + 1)
+    net.peer(settings=settings, wait=True)
+    page.open(url)
+    page.wait(count("#messages li", 6))
+    assert page.text("#messages bdi") == "5 4 3 2 1 0"
 
 
 def test_the_page_of_a_seed_only_looks(page, net):

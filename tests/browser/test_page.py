@@ -4,7 +4,7 @@ import time
 
 import pytest
 from net import wait_until
-from page_helpers import CONTRAST
+from page_helpers import CONTRAST, OVERLAPS
 
 MARKUP = "<img src=x onerror=alert(1)> \"quoted\" 'too' & \u202eback \u2067and forth"
 SHOWN = "<img src=x onerror=alert(1)> \"quoted\" 'too' & \\u202eback \\u2067and forth"
@@ -59,13 +59,14 @@ def test_names_tags_and_topics_are_shown_as_text(page, mock):
     {"warehouse-hamburg-gateway-01": "…hamburg…eway-01",
      "warehouse-bremen-gateway-01": "…bremen…eway-01",
      "warehouse-bremen-gateway-02": "warehouse-…eway-02"},
-    {"web1.hamburg.example.com": "…hamburg…ple.com", "web1.bremen.example.com": "…bremen…ple.com",
+    {"web1.hamburg.example.com": "web1.hamburg…", "web1.bremen.example.com": "web1.bremen…",
      "web2.bremen.example.com": "web2…"},
+    {"shop-0017.eu-west.example.com": "shop-0017.eu-west…", "pos.a.oslo.example.com": "pos…oslo…",
+     "shop-0017.us-east.example.com": "shop-0017.us-east…", "pos.a.rome.example.com": "pos…rome…"},
     {name: name for name in ("warehouse-a_b-gateway-01", "warehouse-a-b-gateway-01")},
-    {"warehouse-rome-a-gateway-01": "warehouse-rome-a-gateway-01",
-     "warehouse-rome-b-gateway-01": "warehouse-rome-b-gateway-01",
+    {"warehouse-rome-a-gateway-01": "…a…eway-01", "warehouse-rome-b-gateway-01": "…b…eway-01",
      "warehouse-oslo-a-gateway-01": "…oslo…eway-01"},
-], ids=["middle", "domain", "whole", "two words"])
+], ids=["middle", "domain", "one host", "whole", "two words"])
 def test_long_names_get_labels_that_differ(page, mock, labels):
     network = mock(len(labels))
     for peer, name in zip(network.network.peers.values(), labels):
@@ -76,6 +77,21 @@ def test_long_names_get_labels_that_differ(page, mock, labels):
     assert page.run("const edge = all('#picture')[0].getBoundingClientRect();"
                     "return all('.peer .name').map(name => name.getBoundingClientRect())"
                     ".every(box => box.left >= edge.left && box.right <= edge.right)")
+
+
+@pytest.mark.parametrize("peers", [5, 8, 12])
+def test_on_a_phone_no_label_covers_a_dot_or_another_label(page, mock, peers):
+    network = mock(peers)
+    places = "berlin-north", "berlin-south", "hamburg", "a_b", "a-b"  # the last two stay whole
+    for peer, place in zip(network.network.peers.values(), places):
+        peer["name"] = f"warehouse-{place}-gateway-01"
+    page.open(network.url, (390, 780))
+    page.wait(f"all('.peer').length === {peers}")
+    assert page.run(OVERLAPS) == []
+    assert "…north…eway-01 …south…eway-01" in page.text(".labeled .name")
+    for address in "127.0.0.1:4001", "127.0.0.1:4002":
+        page.tap(f'.peer[data-address="{address}"] .dot')
+        assert page.text("#sentence").startswith(network.network.peers[address]["name"])
 
 
 def test_a_death_is_seen_and_the_others_stay(page, mock):
@@ -141,12 +157,15 @@ def test_a_daemon_that_stops_and_returns(page, mock):
     network.close()
     page.wait("/^disconnected since [0-9]+:[0-9]+$/.test(all('#status')[0].textContent)")
     page.say("lost?")
-    page.wait("all('#say-error')[0].textContent.includes('has not answered')")
+    page.shows("#say-error", "was not sent")
     assert page.run("return all('#text')[0].value") == "lost?"
     mock(9, network.port)
     page.wait("all('#status')[0].textContent === 'live' && all('.peer').length === 9")
-    assert page.text("#say-error") == ""
+    assert "was not sent" in page.text("#say-error")
     assert page.run("return all('#text')[0].value") == "lost?"
+    page.press("ENTER")
+    page.shows("#sentence", "“lost?” reached 9 of 9")
+    assert page.text("#say-error") == ""
     assert page.faults()  # the browser reports the failed requests
 
 

@@ -71,8 +71,10 @@ def test_what_is_typed_during_a_slow_send_stays(page, mock):
     network.may_publish.clear()
     page.say("first")
     page.press("second", "ENTER")
+    page.shows("#say-error", "Wait")
     network.may_publish.set()
     page.shows("#sentence", "“first” reached")
+    assert page.text("#say-error") == ""
     assert page.run(f"return {FIELD}") == "second"
     assert len(network.messages) == 1
 
@@ -90,10 +92,45 @@ def test_an_unanswered_message_is_kept_until_it_appears(page, mock):
     network.say("again", origin=1)  # nor does that of another peer
     network.say("other")
     page.shows("#messages", "other")
-    assert page.run(f"return {FIELD}") == "again next"
+    assert page.run(f"return {FIELD}") == "next"
+    assert page.text("#unsent bdi") == "again" and "may have been sent" in page.text("#unsent")
     network.may_publish.set()
-    page.wait(f"{FIELD} === 'next'")
-    assert page.text("#say-error") == ""
+    page.wait(count("#unsent li", 0))
+    assert page.run(f"return {FIELD}") == "next"
+
+
+def test_a_refused_message_waits_beside_the_next_one(page, mock):
+    network = opened(page, mock)
+    for text, button in ("dropped", "Discard"), ("kept", "Send again"):
+        network.may_publish.clear()
+        network.say_status = 503
+        page.run(f"{FIELD} = ''")
+        page.say(text)
+        page.press("next")
+        network.may_publish.set()
+        page.shows("#unsent", f"{text}Not now.")
+        network.say_status = 200
+        page.click("#unsent", button)
+    page.shows("#sentence", "“kept” reached")
+    assert page.run(f"return {count('#unsent li', 0)} && {FIELD}") == "next"
+    assert [message["text"] for message in network.messages] == ["kept"]
+    assert page.faults()  # the browser reports the failed requests
+
+
+def test_after_an_outage_the_page_says_that_a_doubtful_message_is_missing(page, mock):
+    server = mock(4)
+    page.open(server.url)
+    page.wait(count(".peer.up", 4))
+    server.network.say_status = 504
+    page.say("hello")
+    page.shows("#say-error", "may have been sent")
+    server.close()
+    page.shows("#status", "disconnected")
+    network = mock(4, server.port).network
+    page.shows("#say-error", "does not have the message")
+    network.say("hello")  # the daemon has fetched it from a neighbor
+    page.wait(f"{FIELD} === '' && all('#say-error')[0].textContent === ''")
+    assert page.faults()  # the browser reports the failed requests
 
 
 def test_a_timeout_of_a_proxy_is_no_refusal(page, mock):
@@ -116,8 +153,98 @@ def test_a_peer_that_lacks_a_message_counts_unless_it_started_later(page, mock):
         network.newcomers = newcomers
         page.press("ESCAPE")
         page.click("#messages", "hello")
-        page.shows("#sentence", "reached")
-        assert f"reached 4 of {counted} peers" in page.text("#sentence")
+        page.shows("#sentence", f"reached 4 of {counted} peers")
+
+
+def five_in_a_row(page, mock):
+    """Each of the peers p0 to p4 passes messages on to the next. Returns them and the network."""
+    network = mock(5)
+    peers = list(network.network.peers)
+    network.network.links = set(map(frozenset, zip(peers, peers[1:])))
+    for i, peer in enumerate(network.network.peers.values()):
+        peer["name"] = f"p{i}"
+    page.open(network.url)
+    page.wait(count(".peer.up", 5))
+    return peers, network.network
+
+
+def test_a_miss_stays_when_that_peer_is_restarted(page, mock):
+    peers, network = five_in_a_row(page, mock)
+    frozen = network.peers[peers[4]]
+    frozen.update(up=False, why="no answer")
+    page.say("hello")
+    page.shows("#sentence", "reached 4 of 5 peers")
+    page.shows("#sentence", "1 unreachable peer may have it too.")
+    network.newcomers = [peers[4]]
+    frozen.update(up=True, incarnation=frozen["incarnation"] + 1000)
+    page.shows("#sentence", "p4 ended without confirming it. 1 peer that started later fetched it.")
+    assert "reached 4 of 5 peers" in page.text("#sentence")
+
+
+def test_peers_that_have_ended_count_when_a_message_is_opened_later(page, mock):
+    peers, network = five_in_a_row(page, mock)
+    page.say("followed")
+    page.shows("#sentence", "reached 5 of 5 peers")
+    page.press("ESCAPE")
+    network.say("unopened")
+    for i in range(8):
+        network.say(f"more {i}")
+    page.shows("#messages", "more 7")
+    network.kill(peers[4])
+    page.wait(count(".peer.gone", 1))
+    page.click("#messages", "followed")
+    page.shows("#sentence", "“followed” reached 5 of 5 peers")
+    page.click("#messages", "unopened")
+    page.shows("#sentence", "“unopened” reached 4 of 5 peers")
+    assert page.text("#sentence").endswith("p4 ended without confirming it.")
+    page.driver.refresh()
+    page.click("#messages", "unopened")
+    page.shows("#sentence", "only peers that still ran")
+
+
+def test_a_peer_that_passed_a_message_on_had_it_unless_only_an_edge_says_so(page, mock):
+    peers, network = five_in_a_row(page, mock)
+    route = network.trace(peers[0])["arrivals"]
+    network.trace = lambda origin: {"arrivals": [route[2], {**route[4], "edge": True}]}
+    page.say("hello")
+    page.shows("#sentence", "reached 4 of 5 peers")  # p0 has published it, and p1 passed it on
+
+
+def test_the_path_and_the_names_of_a_selected_message_outlast_its_peers(page, mock):
+    peers, network = five_in_a_row(page, mock)
+    network.say("hello", origin=4)
+    page.click("#messages", "hello")
+    page.wait(count(".peer.has", 5))
+    for ended in peers[3:]:
+        network.kill(ended)
+    network.trace = lambda origin: {"arrivals": []}
+    page.wait(count(".peer.gone", 2))
+    for _ in range(3):  # each step is short enough to count as watched
+        page.run("const now = Date.now; Date.now = () => now() + 8000")
+        network.say("tick", seq=0)
+        page.wait(count("#messages li", 2))
+        network.messages.pop(0)
+        page.wait(count("#messages li", 1))
+    assert page.run("return all('path.tree')[0].getAttribute('d')").count("M") == 4
+    assert "2 hops, 1.4 ms, from p3" in page.text("#rows")
+    page.press("ESCAPE")
+    page.wait(count(".peer", 3))
+    assert page.text("#messages small").endswith("from p4")
+
+
+def test_a_few_presses_of_tab_lead_from_the_form_to_the_table(page, mock):
+    network = opened(page, mock, 8)
+    for i in range(50):
+        network.say(f"number {i}")
+    network.peers[network.address(1)].update(low_disk=True, lacks_files=True)
+    page.wait(f"{count('#messages li', 50)} && {count('#concerns li', 2)}")
+    page.run("all('#send')[0].focus()")
+    page.press("TAB", "ARROW_DOWN")
+    assert page.run(f"return {FOCUS}.textContent").startswith("number 48")
+    page.press("END", "ARROW_DOWN")
+    assert page.run(f"return {FOCUS}.textContent").startswith("number 0")
+    page.press(*["TAB"] * 4, "ARROW_DOWN")  # the problems, the search, the columns, the rows
+    assert page.run(f"return {FOCUS}.matches('#rows tr:nth-child(2) button')")
 
 
 @pytest.mark.parametrize("size", [(1280, 860), PHONE], ids=["desktop", "phone"])

@@ -1,7 +1,7 @@
 // The caption below the picture, which describes the selection.
 
 import { byId, clockTime, duration, number, plural, setText } from "./dom.js";
-import { byNumber, findNode, placeText, present, reasonText, shortName, stateText,
+import { byNumber, findNode, placeText, present, reasonText, shortName, some, stateText,
 	tagsText } from "./network.js";
 import { messageText } from "./panels.js";
 import { ABSENT, adviceText, casesOf, caseText, problemsOf } from "./problems.js";
@@ -27,12 +27,14 @@ function messageCaption(network, trace) {
 	const quoted = `“${characters.slice(0, QUOTED).join("")}${characters[QUOTED] ? "…" : ""}”`;
 	if (!trace.arrivals.length)
 		return trace.error || `${quoted} is on its way …`;
-	const { reached, all, silent, fetched } = tally(trace, network);
+	const { timed, reached, missed, silent, ended, fetched } = tally(trace, network);
 	return sentences(
-		`${quoted} reached ${number(reached.length)} of ${plural(all, "peer")}` +
-			`${spreadText(reached)}.`,
-		silent && `${plural(silent, "unreachable peer")} may have it too.`,
-		fetched && `${plural(fetched, "peer")} that started later fetched it.`);
+		`${quoted} reached ${number(reached)} of ${plural(reached + missed.length, "peer")}` +
+			`${spreadText(timed)}.`,
+		silent.length && `${plural(silent.length, "unreachable peer")} may have it too.`,
+		ended.length && `${some(network, ended, "ended", "ended")} without confirming it.`,
+		fetched && `${plural(fetched, "peer")} that started later fetched it.`,
+		trace.isPartial && "This counts only peers that still ran when the page first saw it.");
 }
 
 function listingText({ seeds }, peer) {
@@ -45,13 +47,16 @@ function peerCaption(network, peer) {
 	const names = peer.neighbors.map(a => shortName(network, a)).sort(byNumber);
 	const state = peer.a === network.via ? "serves this page" :
 		peer.state === "up" ? `responds in ${duration(peer.rtt_us / 1000)}` :
-		peer.state === "gone" ? `left at ${clockTime(peer.since)}` : `is ${stateText(peer)}`;
+		peer.state === "gone" && peer.since ? `left at ${clockTime(peer.since)}` :
+		`is ${stateText(peer)}`;
 	const links = names.length > 6 ? `${names.length} peers` : names.join(", ");
 	const tags = tagsText(peer);
 	const problems = problemsOf(peer);
 	return sentences(`${peer.name ? `${peer.name} (${placeText(peer)})` : peer.a} ${state}.`,
 		...problems.map(kind => `It ${caseText(kind, peer)}`), adviceText(problems),
-		tags && `Tags: ${tags}.`, links && `Linked to ${links}.`, listingText(network, peer));
+		tags && `Tags: ${tags}.`, links && `Linked to ${links}.`,
+		peer.edgeCount && `It serves ${plural(peer.edgeCount, "edge")}.`,
+		listingText(network, peer));
 }
 
 const absentCaption = machine => sentences(`${machine.name} ${caseText(ABSENT, machine)}`,

@@ -29,6 +29,8 @@ export function set(element, attributes) {
 	}
 }
 
+const isShown = element => element.getClientRects().length > 0;
+
 const known = new WeakMap();
 
 // Updates `parent` to have one child for each item, in order. An item with the same `key` reuses
@@ -54,6 +56,31 @@ export function fill(parent, items, create, update) {
 	known.set(parent, now);
 }
 
+const STEPS = { ArrowUp: -1, ArrowLeft: -1, ArrowDown: 1, ArrowRight: 1, Home: -Infinity,
+	End: Infinity };
+
+// Makes the buttons in `list` a single stop for Tab, among which the arrow keys move. The stop is
+// the button that last had the focus, or else the first.
+export function rove(list) {
+	const buttons = () => [...list.querySelectorAll("button")];
+	let stop = null;
+	const mark = () => buttons().forEach((button, i) =>
+		set(button, { tabindex: (list.contains(stop) ? button === stop : i === 0) ? 0 : -1 }));
+	new MutationObserver(mark).observe(list, { childList: true });
+	list.addEventListener("focusin", ({ target }) => {
+		stop = target;
+		mark();
+	});
+	list.addEventListener("keydown", event => {
+		const all = buttons().filter(isShown);
+		const to = all.indexOf(event.target) + STEPS[event.key];
+		if (Number.isNaN(to) || event.altKey)
+			return;
+		event.preventDefault();
+		all[Math.max(0, Math.min(to, all.length - 1))].focus();
+	});
+}
+
 export function isInView(element) {
 	const { top, bottom } = element.getBoundingClientRect();
 	return top > -1 && bottom < window.innerHeight + 1; // scrolling rounds to whole pixels
@@ -61,8 +88,6 @@ export function isInView(element) {
 
 // Inputs are left out, because focusing one opens a phone's keyboard.
 const CONTROLS = "button, .peer[tabindex='0']";
-
-const isShown = element => element.getClientRects().length > 0;
 
 // Calls `change`, which may move, hide or remove the focused element. The focus stays on it if
 // possible, and otherwise goes to a control in the same part of the page, or to the first of all.

@@ -11,6 +11,9 @@ import { faultLabel, problemsOf } from "./problems.js";
 const HOP_MS = 380;
 const WAVE_MS = 1300; // limit for the animation of all hops, with more than FEW peers
 const MOVE_MS = 600;
+// More labels would hide the links, so none is placed.
+const LABELED_MAX = 120;
+const MINOR_SIZE = 0.65; // see isMinor
 const TOP = 72; // height of the row of seeds
 const LINKS = ["plain", "one-sided", "ended", "new", "chosen", "tree"];
 const KEYS = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDown: [0, 1] };
@@ -113,13 +116,30 @@ function createPeer(picture, { key }) {
 
 const isFailing = peer => faultLabel(peer) !== "";
 
+const needsCare = peer => isFailing(peer) || isAway(peer);
+
 const labelText = ({ view, names }, peer) =>
 	names.get(shortName(view.network, peer.a)) +
 	(isAway(peer) ? ` ${STATES[peer.state]}` : isFailing(peer) ? ` ${faultLabel(peer)}` : "");
 
+// Among many peers, an edge without a problem is drawn small, below the others, and unlabeled.
+const isMinor = (network, peer) =>
+	Boolean(peer.edge) && !needsCare(peer) && network.peers.size > FEW;
+
+// Returns the places of the labels that fit. Those of peers with a problem come first.
+function labelPlaces(picture, network) {
+	const all = [...network.peers.values()];
+	const minor = new Set(all.filter(peer => isMinor(network, peer)).map(({ a }) => a));
+	const wanted = all.filter(({ a, name }) => !minor.has(a) && (name || all.length <= FEW))
+		.sort((a, b) => needsCare(b) - needsCare(a));
+	return placeLabels(picture, wanted.length > LABELED_MAX ? [] :
+		wanted.map(peer => [peer.a, labelText(picture, peer)]), minor);
+}
+
 function describe(peer, arrival) {
 	return (peer.name ? `${peer.name}, ${placeText(peer)}` : peer.a) +
 		`, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
+		(peer.edgeCount ? `, ${plural(peer.edgeCount, "edge")}` : "") +
 		problemsOf(peer).map(({ one }) => `, ${one}`).join("") +
 		(arrival ? `, has the message after ${plural(arrival.hops, "hop")}` : "");
 }
@@ -128,23 +148,23 @@ function drawPeer(picture, element, peer, hops) {
 	const { network, chosen, marked, arrivals } = picture.view;
 	const arrival = arrivals.get(peer.a);
 	const { x, y } = picture.at.get(peer.a);
-	const radius = picture.radius;
+	const radius = picture.radius * (isMinor(network, peer) ? MINOR_SIZE : 1);
 	const has = arrival && arrival.hops <= hops && !isAway(peer);
-	const above = picture.at.size <= FEW && y < picture.center.y - 1;
 	const classes = ["peer", peer.state, has && "has", arrival && arrival.hops === 0 && "origin",
 		peer.a === network.via && "via", peer.a === chosen && "chosen",
 		picture.labels.has(peer.a) && "labeled", isFailing(peer) && "failing",
+		isMinor(network, peer) && "minor",
 		marked && (marked.has(peer.a) ? "marked" : "unmarked")];
 	set(element, { class: classes.filter(Boolean).join(" "), "aria-label": describe(peer, arrival),
 		"aria-pressed": peer.a === chosen,
 		transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` });
 	const [area, dot, , number, name] = element.children;
-	set(area, { r: radius + 5 });
+	set(area, { r: picture.radius + 5 });
 	set(dot, { r: radius, "stroke-width": Math.min(2.5, radius / 4) });
 	setText(number, radius < 8 ? "" : has ? String(arrival.hops) : isFailing(peer) ? "!" : "");
 	const label = labelText(picture, peer);
 	set(name, picture.labels.get(peer.a) ||
-		{ x: inset(label, x, picture.width), y: above ? -radius - 8 : radius + 17 });
+		{ x: inset(label, x, picture.width), y: radius + 17 });
 	setText(name, label);
 }
 
@@ -183,7 +203,9 @@ function paint(picture) {
 	const last = view.trace ? Math.max(0, ...view.trace.arrivals.map(arrival => arrival.hops)) : 0;
 	const hopMs = view.network.peers.size > FEW ? Math.min(HOP_MS, WAVE_MS / last) : HOP_MS;
 	const hops = !view.trace || calm.matches ? Infinity : (now - view.trace.began) / hopMs;
-	const peers = [...view.network.peers.values()].map(peer => ({ key: peer.a, peer }));
+	const peers = [...view.network.peers.values()]
+		.sort((a, b) => isMinor(view.network, b) - isMinor(view.network, a))
+		.map(peer => ({ key: peer.a, peer }));
 	drawLinks(picture, view, hops);
 	fill(picture.peers, peers, item => createPeer(picture, item),
 		(element, { peer }) => drawPeer(picture, element, peer, hops));
@@ -207,10 +229,7 @@ export function draw(picture, view) {
 	}
 	picture.targets = next;
 	picture.names = abbreviate(addresses.map(a => shortName(network, a)));
-	picture.labels = placeLabels(picture, [...network.peers.values()]
-		.filter(peer => peer.name && addresses.length > FEW)
-		.sort((a, b) => isFailing(b) - isFailing(a))
-		.map(peer => [peer.a, labelText(picture, peer)]));
+	picture.labels = labelPlaces(picture, network);
 	for (const a of [...picture.at.keys()].filter(address => !next.has(address)))
 		picture.at.delete(a);
 	picture.svg.classList.toggle("traced", Boolean(trace));

@@ -35,10 +35,20 @@ function queueProblem(isWanted) {
 		cause: peer => queues(peer).map(queueText).join("; ") };
 }
 
+// The full members say which edges they serve, and the edge only why it has no link.
+const UNLINKED = { key: "unlinked", has: peer => peer.isUnlinked, label: "no link",
+	command: "doctor", one: "is an edge without a link", many: "are edges without a link",
+	cause: peer => (peer.no_place ? "no full member has a free place" :
+		"no reachable full member serves it") };
+
 // The gravest come first. Posts for an absent collector are not stuck: they need no operator.
 const REPORTED = [
+	UNLINKED,
 	{ key: "full disk", has: peer => peer.full_disk, label: "disk full", command: "doctor",
 		one: "has a full disk", many: "have a full disk" },
+	{ key: "newer", has: peer => peer.newer_values, label: "newer values", command: "doctor",
+		one: "has newer values than its full member",
+		many: "have newer values than their full members" },
 	{ key: "posts", ...queueProblem(({ cause }) => cause !== "absent"), label: "posts stuck",
 		one: "has stuck posts", many: "have stuck posts" },
 	{ key: "hook", has: hasFailedHook, label: "hook failed", command: "doctor",
@@ -50,6 +60,9 @@ const REPORTED = [
 	{ key: "query", has: peer => peer.failing_query, label: "query failed",
 		one: "has a failing query", many: "have a failing query",
 		cause: () => "the last run of an entry of [queries] failed, within the past hour" },
+	{ key: "stale", has: peer => peer.edge && peer.differs && !peer.newer_values,
+		label: "values differ", command: "doctor",
+		one: "has other values than this daemon", many: "have other values than this daemon" },
 	{ key: "files", has: peer => peer.lacks_files, command: "doctor",
 		one: "is missing files", many: "are missing files" },
 	{ key: "disk", has: peer => peer.low_disk && !peer.full_disk,
@@ -103,19 +116,19 @@ export const skewText = peer =>
 	`${(Math.abs(peer.clock_ms) / 1000).toFixed(1)} s ${peer.clock_ms > 0 ? "ahead" : "behind"}`;
 
 export const ABSENT = { key: "absent", one: "is absent", many: "are absent",
-	cause: ({ relayed, address }) =>
-		(relayed ? "it was relayed" : `its last address was ${address}`) };
+	cause: ({ edge, relayed, address }) =>
+		(edge ? "it is an edge" : relayed ? "it was relayed" : `its last address was ${address}`) };
 
 const SILENT = { key: "silent", one: "is unreachable", many: "are unreachable", cause: reasonText };
 
 // Returns the kinds of problems that show only by comparing the peers that are `up`.
 function compared(network, up) {
 	const version = commonVersion(up);
-	const parts = groups(up);
+	const parts = groups(up.filter(peer => !peer.edge));
 	const areListsWhole = network.seeds.some(seed => seed.up) &&
 		network.seeds.every(seed => !(seed.count > LIST_MOST));
 	return [
-		{ key: "cut", has: peer => !parts[0].has(peer.a),
+		{ key: "cut", has: peer => !peer.edge && !parts[0].has(peer.a),
 			one: "is partitioned from the others", many: "are partitioned from the others",
 			cause: () => `no link leads to the main group of ${plural(parts[0].size, "peer")}` },
 		{ key: "unlisted", has: peer => areListsWhole && peer.seeds.length === 0, command: "doctor",

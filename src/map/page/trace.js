@@ -1,35 +1,90 @@
-// The route of one message. It collects the daemon's answers, so a peer that has had the message
-// still counts after it has left. A newcomer is a peer that started after the message was
+// The routes of messages. A trace begins when the page first sees a message: it notes the peers
+// that run then, and later collects the daemon's answers. So a peer still counts after it has
+// ended, whether it had the message or not. A newcomer is a peer that started after the message was
 // published. It may fetch the message, but that says nothing about how far and fast it spread.
 
 import { ask } from "./daemon.js";
-import { present } from "./network.js";
+import { messageKey, present } from "./network.js";
 
 const AGAIN_MS = 1000;
+// After a longer pause between two polls, peers may have come and gone unseen. The longest regular
+// pause is 5 s.
+const UNWATCHED_MS = 10000;
 
-export const newTrace = (network, message) => ({ message, arrivals: [], newcomers: new Set(),
-	known: new Set(present(network).map(({ a }) => a)), began: 0, error: "", isGone: false });
+const traces = new Map();
+let lastPoll = { at: -Infinity, peers: [] };
 
-function merge(trace, { arrivals, newcomers = [] }) {
-	const old = new Set(trace.arrivals.map(({ a }) => a));
-	for (const address of newcomers)
-		trace.newcomers.add(address);
-	trace.arrivals.push(...arrivals.filter(({ a }) => !old.has(a))
-		.map(arrival => ({ ...arrival, isNewcomer: newcomers.includes(arrival.a) })));
-	trace.arrivals.sort((a, b) => a.hops - b.hops);
-	trace.began = trace.began || performance.now();
+// The model changes its peers, and forgets those that have ended.
+const copyPeers = network => present(network).map(peer => ({ ...peer }));
+
+const byAddress = peers => new Map(peers.map(peer => [peer.a, peer]));
+
+// The fields of a trace:
+//   peers      those that the message should have reached, by address, as the page first saw them
+//   unchecked  more peers, which count once the daemon has answered, unless they are newcomers
+//   later      the addresses in `peers` that have turned out to be those of newcomers
+//   isPartial  the page was not watching when the message was published
+const newTrace = (message, peers, isPartial) => ({ message, peers: byAddress(peers), unchecked: [],
+	later: new Set(), isPartial, arrivals: [], began: 0, error: "", isGone: false });
+
+// Begins a trace for each new message in the list, and drops those of older messages. A message is
+// from some moment since the last poll, so the peers of both polls count.
+export function noteMessages(network) {
+	const poll = { at: Date.now(), peers: copyPeers(network) };
+	const isPartial = poll.at - lastPoll.at > UNWATCHED_MS;
+	const peers = isPartial ? poll.peers : [...poll.peers, ...lastPoll.peers];
+	for (const message of network.messages) {
+		const key = messageKey(message);
+		const trace = traces.get(key) || newTrace(message, peers, isPartial);
+		traces.set(key, Object.assign(trace, { listedAt: poll.at }));
+	}
+	for (const [key, { listedAt }] of traces) {
+		if (poll.at - listedAt > UNWATCHED_MS)
+			traces.delete(key);
+	}
+	lastPoll = poll;
 }
 
-// Returns the present peers that are not known to have the message.
-function lacking(trace, network) {
-	const reached = new Set(trace.arrivals.map(({ a }) => a));
-	return present(network).filter(({ a }) => !reached.has(a));
+// Returns the trace of a message that is listed, or that this page has just sent.
+export function openTrace(network, message) {
+	const key = messageKey(message);
+	const trace = traces.get(key) || newTrace(message, copyPeers(network), false);
+	traces.set(key, Object.assign(trace, { listedAt: Date.now(), unchecked: copyPeers(network),
+		began: trace.began && performance.now() }));
+	return trace;
+}
+
+// Returns the name of a listed message's publisher, even if that has ended; or undefined.
+export const publisherName = message =>
+	traces.get(messageKey(message))?.peers.get(message.origin)?.name;
+
+// Returns whether the peer is still in the run in which the page first saw it.
+function isSameRun(network, { a, state, incarnation }) {
+	const now = network.peers.get(a);
+	return now?.state === "up" && (state === "asked" || incarnation === now.incarnation);
+}
+
+function merge(trace, network, { arrivals, newcomers = [] }) {
+	const old = new Set(trace.arrivals.map(({ a }) => a));
+	const fresh = arrivals.filter(({ a }) => !old.has(a))
+		.map(arrival => ({ ...arrival, isNewcomer: newcomers.includes(arrival.a) }));
+	const holders = copyPeers(network).filter(({ a }) => arrivals.some(one => one.a === a));
+	trace.peers = new Map([...byAddress([...trace.unchecked, ...holders]), ...trace.peers]);
+	trace.unchecked = [];
+	for (const peer of newcomers.map(a => trace.peers.get(a))) {
+		if (peer && isSameRun(network, peer))
+			trace.later.add(peer.a);
+	}
+	trace.arrivals = [...trace.arrivals, ...fresh].sort((a, b) => a.hops - b.hops);
+	trace.began = trace.began || performance.now();
 }
 
 // Asks for the route, unless it is complete. Returns after how many ms to call it again.
 export async function extend(trace, network) {
 	const { origin, incarnation, seq } = trace.message;
-	const isComplete = trace.began && !lacking(trace, network).some(peer => peer.state === "up");
+	const holders = new Set(trace.arrivals.map(({ a }) => a));
+	const isComplete = trace.began &&
+		present(network).every(({ a, state }) => state !== "up" || holders.has(a));
 	if (isComplete || trace.isGone)
 		return AGAIN_MS;
 	try {
@@ -37,7 +92,7 @@ export async function extend(trace, network) {
 		trace.error = "";
 		if (answer.again)
 			return answer.wait_ms;
-		merge(trace, answer);
+		merge(trace, network, answer);
 	} catch (error) {
 		trace.isGone = error.status === 404;
 		trace.error = trace.isGone ? "No peer holds this message any more." :
@@ -46,13 +101,20 @@ export async function extend(trace, network) {
 	return AGAIN_MS;
 }
 
-// Returns the arrivals without those at newcomers, and three numbers: `all` peers that the message
-// should have reached, the `silent` ones among them, and the newcomers that have `fetched` it.
+// Counts the peers. `timed` are the arrivals at all but newcomers. `reached` also counts the peers
+// that have not answered, but have published the message or passed it on. Of the others, which are
+// `missed`, some are `silent`, and some have `ended` or restarted. `fetched` counts newcomers.
 export function tally(trace, network) {
-	const reached = trace.arrivals.filter(({ isNewcomer }) => !isNewcomer);
-	const missed = lacking(trace, network)
-		.filter(({ a }) => trace.known.has(a) && !trace.newcomers.has(a));
-	return { reached, all: reached.length + missed.length,
-		silent: missed.filter(({ state }) => state === "silent").length,
-		fetched: trace.arrivals.length - reached.length };
+	const timed = trace.arrivals.filter(({ isNewcomer }) => !isNewcomer);
+	// An edge speaks only for itself.
+	const senders = timed.filter(({ edge }) => !edge).map(({ from }) => from);
+	const answered = new Set(timed.map(({ a }) => a));
+	const others = [...trace.peers.values()]
+		.filter(({ a }) => !answered.has(a) && !trace.later.has(a));
+	const missed = others.filter(({ a }) => a !== trace.message.origin && !senders.includes(a));
+	const isIn = (states, { a }) => states.includes(network.peers.get(a)?.state);
+	return { timed, reached: timed.length + others.length - missed.length, missed,
+		silent: missed.filter(peer => isIn(["silent"], peer)),
+		ended: missed.filter(peer => !isIn(["silent", "asked"], peer) && !isSameRun(network, peer)),
+		fetched: trace.arrivals.length - timed.length };
 }

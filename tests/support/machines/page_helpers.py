@@ -40,3 +40,12 @@ return Math.min(...texts.map(e => {
     return (Math.max(...pair) + 0.05) / (Math.min(...pair) + 0.05);
 }));
 """
+
+# The visible labels of the picture that cover another label, or a dot that is not minor.
+OVERLAPS = """
+const boxes = all(".peer:not(.minor) :is(.dot, .name)").filter(e => e.getClientRects().length)
+    .map(e => ({ e, box: e.getBoundingClientRect() }));
+const meet = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+return boxes.filter(a => a.e.matches(".name") && boxes.some(b => a !== b && meet(a.box, b.box)))
+    .map(({ e }) => e.textContent);
+"""
