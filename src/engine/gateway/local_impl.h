@@ -61,8 +61,6 @@ struct guest {
 	/* The client was told that the daemon is an edge. When that changes, it
 	 * is disconnected, so that it hears the new role. */
 	bool at_edge;
-	/* An older client has sent a message to an edge, where it now waits. */
-	bool is_refused;
 	uint32_t release; /* of the client; see wire/release_number.h */
 	uint64_t data_max;
 	/* The daemon's run in which the oldest unconfirmed message was
