@@ -3,7 +3,7 @@
  * Both have the same address, so only one of them gets a tunnel and an entry.
  * While the other keeps asking, the seed lists a stand-in with the same name
  * and tags, at an address that nobody answers. Each reader of the list then
- * sees a duplicate name, as with cloned full members. The stand-in leaves when
+ * sees a duplicate name, as with cloned full members. The stand-in goes when
  * its lease lapses, or when its run has got the edge's address after all. */
 #include "seed/service.h"
 
@@ -25,16 +25,14 @@ static struct addr stand_in_address(const struct addr *edge)
 static bool list_stand_in_locked(struct seed *s, struct member_record m,
 				 uint64_t incarnation) NEEDS(s->mu)
 {
+	struct hash lease;
+
 	m.id = (struct identity){ incarnation, stand_in_address(&m.id.addr) };
 	if (registry_renew(s->registry, &m.id, clock_ms()) == ERR_OK)
 		return false;
-	(void)registry_remove(s->registry,
-			      &(struct identity){ .addr = m.id.addr });
-	if (!registry_recover(s->registry, &m, clock_ms()))
-		return false;
-	/* No machine dies when the stand-in goes. */
-	registry_note_leave(s->registry, &m.id);
-	return true;
+	crypto_random(&lease, sizeof lease);
+	return registry_put_about(s->registry, &m.id, &lease, m.about,
+				  clock_ms()) == ERR_OK;
 }
 
 /* Finds the entry at this address, with its tags. */

@@ -2,6 +2,7 @@
 
 #include "core/slot_set.h"
 #include "engine/roster/census.h"
+#include "wire/machine.h"
 
 #include <string.h>
 
@@ -15,17 +16,6 @@ static bool is_too_old(const struct member_answer *a)
 	return a->is_daemon && doctor_is_older(a->version, EDGE_FLOOR);
 }
 
-/* The seeds list the second machine with an edge's key at an address that does
- * not follow from the name (seed/clones.c). */
-static bool is_clone(const struct member_answer *a)
-{
-	const char *name = a->member->about;
-	struct edge_id id = edge_id_of(name, strcspn(name, " "));
-	struct addr own = edge_address(&id);
-
-	return is_edge(a) && !addr_equal(&own, &a->member->id.addr);
-}
-
 static bool refuses_this_edge(const struct findings *f,
 			      const struct member_answer *a)
 {
@@ -35,7 +25,7 @@ static bool refuses_this_edge(const struct findings *f,
 bool doctor_edges_explain(const struct findings *f,
 			  const struct member_answer *a)
 {
-	return is_clone(a) || refuses_this_edge(f, a);
+	return machine_is_clone(a->member) || refuses_this_edge(f, a);
 }
 
 /* The names of some members, and their number. */
@@ -96,7 +86,7 @@ void doctor_look_at_edges(struct findings *f, const struct member_answer *v,
 	size_t edges = 0, servers = 0;
 
 	for (size_t i = 0; i < n; i++)
-		edges += is_edge(&v[i]) && !is_clone(&v[i]);
+		edges += is_edge(&v[i]) && !machine_is_clone(v[i].member);
 	if (edges == 0 && !f->on_edge)
 		return;
 	for (size_t i = 0; i < n; i++) {
@@ -109,7 +99,7 @@ void doctor_look_at_edges(struct findings *f, const struct member_answer *v,
 		name_if(is_other_edge && a->neighbors == 0, &unlinked, a);
 		name_if(!is_edge(a) && is_too_old(a), &old, a);
 		name_if(refuses_this_edge(f, a), &refusing, a);
-		name_if(is_clone(a), &cloned, a);
+		name_if(machine_is_clone(a->member), &cloned, a);
 	}
 	report(f, FINDING_WRONG, "with a key that two machines use",
 	       "give each machine its own invitation; if one is not yours, "
