@@ -5,7 +5,7 @@
 #   SECONDS   for each target; 10 by default
 #   --runs    that many executions of each, instead
 #   --jobs    targets at a time; one per core by default
-#   TARGET    of: frame names holders node seed config load console local marker base64 deploy part sketch head rpc owner mirror posts pieces large lines record shapes chunks differential;
+#   TARGET    of: frame names holders node seed config load console local marker base64 deploy part sketch head rpc owner mirror posts pieces large lines record shapes chunks edge differential;
 #             all by default
 #
 # Builds with clang, address and undefined-behavior sanitizers into build/fuzz,
@@ -24,7 +24,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 
-ALL=(frame names holders node seed config load console local marker base64 deploy part sketch head rpc owner mirror posts pieces large lines record shapes chunks differential)
+ALL=(frame names holders node seed config load console local marker base64 deploy part sketch head rpc owner mirror posts pieces large lines record shapes chunks edge differential)
 BUILD=build/fuzz
 KEPT_BYTES=600 # longer inputs are found, but not kept
 LONGEST=1000
