@@ -74,5 +74,10 @@ class EdgeFleet:
         return fake
 
     def link_as(self, name, server):
-        """Returns the link of a fake edge with that server. Only a daemon can be an edge."""
-        return self.fake_edge(name).link(server.listen, graft=False, **client.VALUE_OFFERS)
+        """Returns the link of a fake edge with that server. Only a daemon can be an edge. A
+        server that has just started answers `busy`."""
+        def accepted_link():
+            link, reply = fake.ask_link(server.listen, **client.VALUE_OFFERS)
+            return reply["verdict"] == "accepted" and link
+        fake = self.fake_edge(name)
+        return wait_until(accepted_link)

@@ -145,7 +145,8 @@ FIXTURE_TEST(a_closed_connection_frees_its_place)
 FIXTURE_TEST(the_longest_unused_of_that_edges_idle_calls_makes_way)
 {
 	int foreign = call(f, NEIGHBORING_SHOP, IDLE);
-	int used = call(f, SHOP, IDLE), busy = call(f, SHOP, IDLE), unused, next;
+	int used = call(f, SHOP, IDLE), busy = call(f, SHOP, IDLE), unused,
+	    next;
 
 	assert_true(says(busy, BUSY));
 	let_ticks_pass();

@@ -91,13 +91,14 @@ TEST(only_these_frames_count)
 TEST(the_frames_of_full_members_stay_as_they_are)
 {
 	struct edge_bond sides[] = { {}, { .side = EDGE_SELF } };
-	struct message view = { MSG_VIEW, .view = { .about = "alpha",
-						    .peers.n = 1 } };
+	struct message view = { MSG_VIEW,
+				.view = { .about = "alpha", .peers.n = 1 } };
 
 	EACH_ROW (i, sides) {
 		for (enum message_type type = 0; type < MSG_TYPES; type++)
-			assert_null(edge_gate_frame(&sides[i], EDGE_AT_SEED,
-						    &(struct message){ .type = type }));
+			assert_null(edge_gate_frame(
+				&sides[i], EDGE_AT_SEED,
+				&(struct message){ .type = type }));
 		assert_null(edge_gate_frame(&sides[i], EDGE_IN_REPLY, &view));
 		assert_int_equal(view.view.peers.n, 1);
 		assert_string_equal(view.view.about, "alpha");
@@ -139,10 +140,10 @@ TEST(an_edge_registers_only_under_its_own_address_and_name)
 		     { server_run(), OWN, false } };
 
 	EACH_ROW (i, rows)
-		assert_int_equal(PASSES(EDGE_AT_SEED, MSG_REGISTER,
-					.reg = { rows[i].id,
-						 .about = rows[i].about }),
-				 rows[i].passes);
+		assert_int_equal(
+			PASSES(EDGE_AT_SEED, MSG_REGISTER,
+			       .reg = { rows[i].id, .about = rows[i].about }),
+			rows[i].passes);
 }
 
 TEST(an_edge_makes_a_seed_neither_forget_nor_dial)
@@ -184,9 +185,9 @@ TEST(an_edge_cannot_report_a_death_in_the_name_of_another)
 
 TEST(an_edge_listens_only_at_its_own_address_and_in_no_lan)
 {
-	struct message m = { MSG_LISTEN, .relay = { edge_run(OWN),
-						    .has_local = true,
-						    server_run().addr } };
+	struct message m = { MSG_LISTEN,
+			     .relay = { edge_run(OWN), .has_local = true,
+					server_run().addr } };
 
 	assert_true(passes(EDGE_AT_SEED, &m));
 	assert_true(addr_is_none(&m.relay.local));
@@ -230,21 +231,21 @@ TEST(an_edge_looks_only_for_nothing_or_its_own_key)
 	struct {
 		struct msg_look look;
 		bool passes;
-	} rows[] = {
-		{ { .names_value = true, own, .saved = true }, true },
-		{ { .names_value = true, text_of("price.tea") }, false },
-		{ { .names_value = true, text_of("seedpeer.edge." OWN ".pin") },
-		  false },
-		{ { .names_value = true,
-		    text_of("seedpeer.deploy.agent." OTHER) },
-		  false },
-		{ { .names_value = true, own, .applied = true }, false },
-		{ { .names_value = true, own, .keys = text_of(" tea") }, false },
-		{ { .names_message = true }, false },
-		{ { .applied = true }, false },
-		{ { .vitals = true }, false },
-		{ { .edges = true }, false }
-	};
+	} rows[] = { { { .names_value = true, own, .saved = true }, true },
+		     { { .names_value = true, text_of("price.tea") }, false },
+		     { { .names_value = true,
+			 text_of("seedpeer.edge." OWN ".pin") },
+		       false },
+		     { { .names_value = true,
+			 text_of("seedpeer.deploy.agent." OTHER) },
+		       false },
+		     { { .names_value = true, own, .applied = true }, false },
+		     { { .names_value = true, own, .keys = text_of(" tea") },
+		       false },
+		     { { .names_message = true }, false },
+		     { { .applied = true }, false },
+		     { { .vitals = true }, false },
+		     { { .edges = true }, false } };
 
 	EACH_ROW (i, rows)
 		assert_int_equal(
@@ -263,9 +264,9 @@ TEST(of_a_reply_to_a_ping_on_the_link_only_the_nonce_counts)
 	enum message_type types[] = { MSG_LIVELINESS_REPLY, MSG_PONG };
 
 	EACH_ROW (i, types) {
-		struct message m = { types[i], .liveliness_reply = {
-							       9, server_run(), 4,
-							       1000, 1, true } };
+		struct message m = { types[i],
+				     .liveliness_reply = { 9, server_run(), 4,
+							   1000, 1, true } };
 		const struct msg_liveliness_reply *r = &m.liveliness_reply;
 
 		assert_true(passes(EDGE_ON_LINK, &m));
@@ -313,9 +314,9 @@ TEST(an_edge_answers_a_call_only_as_itself)
 	assert_true(PASSES(EDGE_IN_REPLY, MSG_LIVELINESS_REPLY,
 			   .liveliness_reply = { .id = edge_run(OWN),
 						 .about = OWN " role=shop" }));
-	assert_false(PASSES(EDGE_IN_REPLY, MSG_LIVELINESS_REPLY,
-			    .liveliness_reply = { .id = edge_run(OWN),
-						  .about = OTHER }));
+	assert_false(PASSES(
+		EDGE_IN_REPLY, MSG_LIVELINESS_REPLY,
+		.liveliness_reply = { .id = edge_run(OWN), .about = OTHER }));
 	assert_false(PASSES(EDGE_IN_REPLY, MSG_LIVELINESS_REPLY,
 			    .liveliness_reply.id = server_run()));
 	assert_false(
@@ -324,9 +325,9 @@ TEST(an_edge_answers_a_call_only_as_itself)
 
 TEST(an_edges_view_names_no_other_machine)
 {
-	struct message m = { MSG_VIEW, .view = { edge_run(OWN), .peers.n = 1,
-						 .about = OTHER,
-						 .edges.n = 1 } };
+	struct message m = { MSG_VIEW,
+			     .view = { edge_run(OWN), .peers.n = 1,
+				       .about = OTHER, .edges.n = 1 } };
 
 	assert_true(passes(EDGE_IN_REPLY, &m));
 	assert_int_equal(m.view.peers.n + m.view.edges.n, 0);
@@ -341,19 +342,19 @@ TEST(an_edge_may_send_pings_posts_and_the_offered_queries)
 	static const struct {
 		struct msg_query q;
 		const char *offered, *refusal;
-	} rows[] = {
-		{ { .name = CONFIG_QUERY_PING }, "", nullptr },
-		{ { .name = "PING" }, "", nullptr },
-		{ { .name = "any", .posts = true }, "", nullptr },
-		{ { .name = "price" }, "stock price", nullptr },
-		{ { .name = "Price" }, "pRICE", nullptr },
-		{ { .name = "shop.price" }, "shop.>", nullptr },
-		{ { .name = "price" }, "", "edge_queries" },
-		{ { .name = "price" }, "prices pric", "edge_queries" },
-		{ { .name = "-" }, "price", "edge_queries" },
-		{ { .name = "-", .connect = "ssh" }, "ssh >", "connect" },
-		{ { .name = "ping", .posts = true, .connect = "ssh" }, "", "connect" }
-	};
+	} rows[] = { { { .name = CONFIG_QUERY_PING }, "", nullptr },
+		     { { .name = "PING" }, "", nullptr },
+		     { { .name = "any", .posts = true }, "", nullptr },
+		     { { .name = "price" }, "stock price", nullptr },
+		     { { .name = "Price" }, "pRICE", nullptr },
+		     { { .name = "shop.price" }, "shop.>", nullptr },
+		     { { .name = "price" }, "", "edge_queries" },
+		     { { .name = "price" }, "prices pric", "edge_queries" },
+		     { { .name = "-" }, "price", "edge_queries" },
+		     { { .name = "-", .connect = "ssh" }, "ssh >", "connect" },
+		     { { .name = "ping", .posts = true, .connect = "ssh" },
+		       "",
+		       "connect" } };
 
 	EACH_ROW (i, rows) {
 		const char *why = edge_gate_query(&rows[i].q, rows[i].offered);
