@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from deploy_fleet import Outcome
 from deploy_operator import signal_family
+from edge_fleet import edge_address
 from exclusion import ExclusionSite, assert_refusal
 from net import wait_until
 from noise import EdgeKey
@@ -19,12 +20,19 @@ def assert_roles(site, edges=(), full=()):
     assert [host.key() for host in full] == [network] * len(full)
 
 
-def wait_address(site, host, port):
-    """Waits until the first machine lists that name once, as live, and with this port."""
+def wait_address(site, host, address):
+    """Waits until the first machine lists that name once, as live, and with this address."""
     def listed():
-        return [(row["address"].rpartition(":")[2], row.get("absent", False))
+        return [(row["address"], row.get("absent", False))
                 for row in site.first.ask("members", "--all") if row["name"] == host.name]
-    wait_until(lambda: listed() == [(str(port), False)])
+    wait_until(lambda: listed() == [(address, False)])
+
+
+def wait_promotion(site, host):
+    """A new full member is relayed, and has a seed test its own address. On loopback, it stays
+    relayed whatever the test finds."""
+    wait_address(site, host, edge_address(host.name).removesuffix("1") + str(host.port))
+    wait_until(lambda: f"{host.listen} incarnation 1," in site.first.seed.log_path.read_text())
 
 
 def texts(host):
@@ -53,7 +61,7 @@ def test_a_machine_becomes_an_edge_and_a_full_member_without_a_restart(net):
     assert "on shop have lately published messages and written values" in done.stderr
     assert "till" not in done.stderr
     assert_roles(site, [shop], [till])
-    wait_address(site, shop, 1)
+    wait_address(site, shop, edge_address("shop"))
     assert shop.peer("put", "bun", "1").returncode == 1
 
     for done in site.machines(), site.rekey().expect("0 applied applied applied"):
@@ -61,7 +69,7 @@ def test_a_machine_becomes_an_edge_and_a_full_member_without_a_restart(net):
     assert_roles(site, [shop], [till])
 
     site.rekey("--full", "shop").expect("0 applied applied applied")
-    wait_address(site, shop, shop.port)
+    wait_promotion(site, shop)
     done = site.rekey("--edge", "--machine", "till").expect("0 applied applied applied")
     assert "on till have lately written values" in done.stderr
     assert_roles(site, [till], [shop])
@@ -69,6 +77,7 @@ def test_a_machine_becomes_an_edge_and_a_full_member_without_a_restart(net):
     wait_until(lambda: (alpha.get("cake"), till.get("cake")) == ("400", "400"))
 
 
+@pytest.mark.slow
 def test_a_conversion_leaves_out_what_it_would_cut_off(net):
     site = ExclusionSite(net, "alpha", "beta", "off", "shop", seeds=2)
     _, beta, off, shop = site.hosts
@@ -92,6 +101,15 @@ def test_a_conversion_leaves_out_what_it_would_cut_off(net):
     site.wait_applied()
     assert_roles(site, [off, shop], [beta])
 
+    for name in "127.0.0.1", "bare":
+        host = site.add(name)
+        host.write("key", beta.key())
+        host.up()
+        wait_address(site, host, host.listen)
+    with site.unchanged():
+        done = site.rekey("--edge", "--machine", "127.0.0.1", "--machine", "bare").expect("1")
+    assert "it is the host of a seed" in done.stderr and "it has no working agent" in done.stderr
+
 
 def test_a_message_that_a_conversion_overtakes_is_reported_and_kept(net):
     site = ExclusionSite(net, "alpha", "shop")
@@ -107,12 +125,12 @@ def test_a_message_that_a_conversion_overtakes_is_reported_and_kept(net):
             signal_family(shop.agent.pid, signal.SIGCONT)
     assert "shop has queued messages" in command.result().expect("1 applied applied").stderr
     assert_roles(site, [shop])
-    wait_address(site, shop, 1)
 
     site.rekey("--full", "shop").expect("0 applied applied")
     wait_until(lambda: "late" in texts(alpha))
 
 
+@pytest.mark.slow
 def test_an_edge_stays_one_when_it_is_excluded_or_was_never_online(net):
     site = site_with_edges(net, "lost", "shop")
     alpha, lost, shop = site.hosts
@@ -134,7 +152,7 @@ def test_an_edge_stays_one_when_it_is_excluded_or_was_never_online(net):
 
 
 @pytest.mark.sanitize
-def test_an_edge_obeys_a_full_member_but_commands_nobody(net):
+def test_an_edge_obeys_a_full_member_but_commands_nobody_until_it_is_one(net):
     site = site_with_edges(net, "shop")
     _, shop = site.hosts
     target, source = site.target("menu", stay_connected="yes"), site.source("tea")
@@ -150,3 +168,7 @@ def test_an_edge_obeys_a_full_member_but_commands_nobody(net):
                   ("push", target, source, *signed), ("rekey", "--since", "now", *signed)):
         done = Outcome(shop.deploy(*words)).expect("1")
         assert "this machine is an edge" in done.stderr and "such as alpha" in done.stderr, words
+
+    site.rekey("--full", "shop").expect("0 applied applied")
+    wait_promotion(site, shop)
+    assert Outcome(shop.deploy("machines", "--json")).summary == "0 applied applied"
