@@ -54,6 +54,7 @@ def test_a_machine_becomes_an_edge_and_a_full_member_without_a_restart(net):
     for host, *words in (shop, "send", "hi"), (shop, "put", "bun", 90), (till, "put", "tea", 250):
         assert host.peer(*words).returncode == 0
     wait_until(lambda: texts(alpha) and alpha.get("bun") and alpha.get("tea"))
+    assert alpha.peer("to", "publishers", 0).stdout.split() == []
 
     done = site.rekey("--edge", "--tag", "role=shop", "--full", "till")
     done.expect("1 applied applied applied")
