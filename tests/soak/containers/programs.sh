@@ -17,7 +17,7 @@ set_up_machines() {
 	create_behind_router shop17
 	boot shop17
 	install_package shop17 "$package"
-	on alpha "$(guide 2 | sed -n s/beta/shop17/p | grep -w join)"
+	on alpha "$(documented edges 'Inviting a machine' 1 | sed s/shop7/shop17/g)"
 	for host in office shop17; do
 		cp "${package%/*}"/{libseedpeer0,python3-seedpeer}_"$(dpkg-deb -f "$package" Version)"_*.deb \
 			"$WORK/$host/root"
@@ -26,12 +26,10 @@ set_up_machines() {
 
 # follow_the_page: the first sale must print what the page shows.
 follow_the_page() {
-	local owner
-	owner=$(on office "$(documented owners 'Making an owner' 1)")
 	on office "$(merged examples/shop 'Running them as services' 1)"
 	on office "$(services 1)"
 	on shop17 "$(merged examples/shop 'Running them as services' 2)"
-	on shop17 "$(services 2 | sed "s/^OFFICE=.*/OFFICE=$owner/")"
+	on shop17 "$(services 2)"
 	on shop17 "$(services 3)" | tee "$WORK/said"
 	diff <(section examples/shop 'Running them as services' | sed -n '/^Sell /,$s/^    \([^# ]\)/\1/p') \
 		<(grep -E '^(sold|sale) ' "$WORK/said")
@@ -130,6 +128,17 @@ lose_the_uplink() {
 	back_to_normal 'the return of the uplink'
 }
 
+# add_an_owner: the page asks for one only if the tills are full members, but an edge takes it too.
+add_an_owner() {
+	local owner commands
+	owner=$(on office "$(documented owners 'Making an owner' 1)")
+	commands=$(documented examples/shop 'Tills with the network key' 1 |
+		sed "s/ OFFICE=.*/ OFFICE=$owner/")
+	on office "$commands"
+	on shop17 "${commands/UNIT=office/UNIT=till}"
+	back_to_normal 'the new owner'
+}
+
 # change_prices: the till follows office.py, and only without its drop-in the ordinary key.
 change_prices() {
 	on office 'sed -i.old s/250/260/ /opt/office/office.py; systemctl restart office'
@@ -156,6 +165,7 @@ programs() {
 	set_up_machines
 	follow_the_page
 	back_to_normal 'the setup'
+	add_an_owner
 	change_prices
 	back_up_the_office
 	read_the_databases

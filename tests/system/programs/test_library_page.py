@@ -101,15 +101,12 @@ def test_the_setup_of_a_service_is_what_its_unit_asks_for(name):
                               if f"enable --now {name}" in pair[1])
     assert re.findall("^    (.*)", settings, re.M) == re.findall("^#   (.*)", unit, re.M)
     variable = re.search(r"^#(Environment=\w+)=", unit, re.M)[1]
-    drop_ins = f"/etc/systemd/system/{name}.service.d"
+    assert f'"{variable}=$OFFICE" >/etc/systemd/system/$UNIT.service.d/' in page
     assert not re.search("^Environment", unit, re.M)
     assert commands.split("\n    # ")[1:] == [
         f"useradd --system {re.search('^User=(.*)', unit, re.M)[1]}",
         re.search("^# (install .*)", unit, re.M)[1],
         f"cp /usr/share/seedpeer/shop/{name}.service /etc/systemd/system",
-        re.search("# (OFFICE=.+)", commands)[1],
-        f"mkdir -p {drop_ins}",
-        rf"""printf '%s\n' '[Service]' "{variable}=$OFFICE" >{drop_ins}/owner.conf""",
         "systemctl reload seedpeer-peer@any",
         f"systemctl enable --now {name}"]
 
