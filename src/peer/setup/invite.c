@@ -68,6 +68,23 @@ static bool read_signers(const char *config, struct buf *out, struct buf *why)
 	       files_explain(why, buf_said(&path), fault) == ERR_OK;
 }
 
+/* Only root can read the signers, and only their owner the keys. So root
+ * becomes the daemon's user, who has another name without the package. */
+static bool become_key_owner(const struct options *o)
+{
+	struct stat st;
+
+	if (service_user_has_key(o))
+		return service_user_become() < 0;
+	if (geteuid() != 0 || stat(o->config.security.key_file, &st) != 0 ||
+	    st.st_uid == 0 ||
+	    (setgid(st.st_gid) == 0 && setuid(st.st_uid) == 0))
+		return true;
+	complain("peer: cannot switch to the key file's owner: %s\n",
+		 strerror(errno));
+	return false;
+}
+
 static bool derive_keys(const struct config *c, const char *name,
 			struct keyring *keys, struct buf *why)
 {
@@ -111,8 +128,7 @@ int invite_run(const struct options *o)
 	bool ok = check_name(c, name, &why) &&
 		  read_signers(o->config_path, &signers, &why);
 
-	/* Only root can read the signers, and only their owner the keys. */
-	if (ok && service_user_has_key(o) && service_user_become() >= 0)
+	if (ok && !become_key_owner(o))
 		return EXIT_FAILED;
 	if (ok && derive_keys(c, name, &keys, &why))
 		status = print_invitation(c, &keys, &signers);

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import tempfile
 
 import pytest
 from edge_fleet import EdgeFleet
@@ -115,6 +116,19 @@ def test_invite_refuses_what_would_give_an_edge_too_much(server):
     signers.unlink()
     (server.folder / "key").write_text(EdgeKey(server.key, "alpha").line)
     server.refuses("this machine is an edge", "shop")
+
+
+@pytest.mark.root
+def test_root_invites_with_the_key_of_any_daemons_user(server):
+    if os.geteuid() != 0:
+        pytest.skip("needs root")
+    server.add_signer("ann")
+    (server.folder / "signers").chmod(0o600)
+    with tempfile.NamedTemporaryFile("w", dir="/tmp") as key:  # which that user can reach
+        print(server.key, file=key, flush=True)
+        os.chown(key.name, 12345, 12345)
+        done = server.run("invite", NAME, "--set", f"security.key_file={key.name}")
+    assert (done.returncode, done.stderr, done.stdout) == (0, b"", server.invite())
 
 
 def test_join_keeps_a_machines_role_and_name(net, server):
