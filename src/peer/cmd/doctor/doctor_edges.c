@@ -6,6 +6,12 @@
 
 #include <string.h>
 
+bool doctor_is_older(const char *version, const char *floor)
+{
+	return *version >= '0' && *version <= '9' &&
+	       strverscmp(version, floor) < 0;
+}
+
 static bool is_edge(const struct member_answer *a)
 {
 	return addr_is_edge(&a->member->id.addr);
