@@ -155,14 +155,15 @@ def test_an_edge_stays_one_when_it_is_excluded_or_was_never_online(net):
 @pytest.mark.sanitize
 def test_an_edge_obeys_a_full_member_but_commands_nobody_until_it_is_one(net):
     site = site_with_edges(net, "shop")
-    _, shop = site.hosts
+    alpha, shop = site.hosts
+    alpha.wait_agent(shop)
     target, source = site.target("menu", stay_connected="yes"), site.source("tea")
 
     site.push(target, source, "--machine", "shop").expect("0 applied")
     assert (site.root / "menu").read_text() == "tea"
     done = site.run("echo $MACHINE", "--machine", "shop").expect("0 ok")
     assert done["shop"]["output"] == "shop\n"
-    assert site.first.deploy("check", "--machine", "shop").returncode == 0
+    assert alpha.deploy("check", "--machine", "shop").returncode == 0
 
     signed = "--sign", site.key
     for words in (("status",), ("check",), ("machines",), ("run", "true", "--all", *signed),
