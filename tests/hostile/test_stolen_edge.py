@@ -155,8 +155,11 @@ def test_an_edges_oldest_idle_call_makes_way_at_the_door(fleet):
         return conn
     with contextlib.ExitStack() as stack:
         link = fleet.link_as(THIEF, fleet.alpha)
-        calls = [kept_call() for _ in range(EDGE_MAX)]
-        assert rejected(fleet.alpha, "edge_limit") == 1
+        calls = [kept_call() for _ in range(EDGE_MAX - 1)]
+        # Attempts to link that were answered with `busy` have made way by now.
+        before = rejected(fleet.alpha, "edge_limit")
+        kept_call()
+        assert rejected(fleet.alpha, "edge_limit") == before + 1
         assert calls[0].ends(5)
         link.ping()
 

@@ -44,7 +44,7 @@ class Program(contextlib.AbstractContextManager):
         return result.startswith("EPERM") and "post" in result
 
 
-class LocalConn(client.Conn):
+class OlderClient(client.Conn):
     def __init__(self, host):
         self.timeout, self.held, self.sock = client.TIMEOUT, b"", connect(host.socket)
 
@@ -115,7 +115,7 @@ def test_the_library_fails_with_eperm(fleet):
 
 
 def test_the_message_of_an_older_client_is_not_acknowledged(fleet):
-    with LocalConn(fleet.shop) as local:
+    with OlderClient(fleet.shop) as local:
         local.send_bytes(client.frame({"type": "Follow", "seeds": fleet.net.seeds[0],
                                        "max_data": 100}))
         assert local.recv()["edge"]
