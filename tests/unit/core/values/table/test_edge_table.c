@@ -164,6 +164,17 @@ TABLE_TEST(a_machine_record_is_small_and_has_the_edges_own_address)
 			 EDGE_WRITE_NOT_OWN);
 }
 
+TABLE_TEST(an_edges_report_from_the_future_shows_no_wrong_clock)
+{
+	put(&t, REPORT, 5, 1);
+	assert_int_equal(t.newest, 5);
+	put_machine("$shop1", edge_address(&shop1));
+	put(&t, REPORT, 9, 1);
+	assert_int_equal(t.newest, 5);
+	put(&t, "seedpeer.edge.shop1.pin", 7, 1);
+	assert_int_equal(t.newest, 7);
+}
+
 TABLE_TEST(a_high_version_rises_only_in_steps)
 {
 	const uint64_t high = EDGE_FREE_VERSIONS;
