@@ -143,16 +143,19 @@ struct judgement __wrap_outcome_for_receipt(const struct msg_view *v,
 	return __real_outcome_for_receipt(v, look, listed, machine);
 }
 
-/* A success covers every message and every key of the request, and a failed
- * hook is counted for at least one key. */
+/* A success covers every message and the request's keys up to the last that the
+ * member gets. A failed hook is counted for at least one key. */
 static void check_counts(const struct caller *c, const struct member_result *r)
 {
 	const struct request *q = c->request;
 	struct bytes rest = q->stamps;
-	uint64_t keys = 0, messages = 0;
+	uint64_t all_keys = 0, keys = 0, messages = 0;
 
-	for (struct record stamp; record_next(&rest, &stamp);)
-		keys++;
+	for (struct record stamp; record_next(&rest, &stamp);) {
+		all_keys++;
+		if (member_gets_key(&r->member, stamp.key))
+			keys = all_keys;
+	}
 	for (size_t i = 0; i < q->range_count; i++)
 		messages += q->ranges[i].last + 1 - q->ranges[i].first;
 	if (keys > 0 && r->outcome < OUTCOME_SKIPPED)

@@ -4,6 +4,11 @@
 
 #include "core/values/table/edge_table.h"
 
+#include <dirent.h>
+#include <errno.h>
+#include <unistd.h>
+
+#define DAMAGED_PREFIX "values.db.damaged-"
 /* The most keys that are looked at before the lock is released. */
 constexpr uint32_t ERASE_BATCH = 1024;
 
@@ -54,6 +59,25 @@ static bool erase_next_keys(struct values *v, struct value_table *t,
 	return true;
 }
 
+/* The damaged copies of values.db have private keys too. Their intact rows were
+ * salvaged when they were set aside. */
+static void remove_damaged_copies(struct values *v)
+{
+	DIR *dir = opendir(v->me->config->peer.state_dir);
+
+	if (dir == nullptr)
+		return;
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;)
+		if (strncmp(e->d_name, DAMAGED_PREFIX,
+			    strlen(DAMAGED_PREFIX)) == 0 &&
+		    unlinkat(dirfd(dir), e->d_name, 0) != 0)
+			log_warn(v->me->log, "values",
+				 "cannot remove %s, which may have private "
+				 "keys of other machines: %s",
+				 e->d_name, strerror(errno));
+	closedir(dir);
+}
+
 static void log_erasure(struct values *v, const struct erasure *e)
 {
 	log_event(v->me->log, LOG_INFO, KIND_START, WAY_NONE, "values", nullptr,
@@ -63,8 +87,9 @@ static void log_erasure(struct values *v, const struct erasure *e)
 	if (e->kept > 0)
 		log_warn(v->me->log, "values",
 			 "this machine wrote %zu of them, which may exist "
-			 "nowhere else; import %s on a full member with put "
-			 "--json, and delete it",
+			 "nowhere else; check that %s has no outdated ones, "
+			 "import it on a full member with put --json, and "
+			 "delete it",
 			 e->kept, state_path(v->dropped.state, DROPPED_FILE));
 }
 
@@ -84,6 +109,8 @@ bool conversion_erase_foreign_keys(struct values *v)
 	}
 	if (e.keys == 0)
 		return !e.short_of_memory;
+	if (v->persistent)
+		remove_damaged_copies(v);
 	log_erasure(v, &e);
 	/* The kept writes must be in their file before their rows go. A closed
 	 * values.db sees to that when it is opened again. */

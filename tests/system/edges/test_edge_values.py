@@ -96,6 +96,8 @@ def test_a_private_value_file_or_folder_reaches_only_its_edge(net):
         done = alpha.succeeds("put", "--json", how, "--all", input=as_import(mixed))
         assert b"shop1" in done.stdout and b"shop2" in done.stdout
     alpha.succeeds("applied", "--all")
+    # The last of these keys is hidden from shop1.
+    assert b"2 of 2" in alpha.succeeds("applied", OWN + "a", OTHER + "c", "--all").stderr
 
     assert sorted(shop1.runs()) == [OWN + "a 2", "tea 4"]
     assert shop1.values() == {OWN + "a": "2", "tea": "4"}
@@ -178,11 +180,15 @@ def test_a_conversion_erases_the_private_keys_of_others_and_its_reversal_fetches
         upload(alpha, OTHER + "cert", content, "--confirm", "--all")
     alpha.succeeds("applied", "--all")
     assert len(files_with(shop, b"secret 3", b"secret 4")) == 2
+    for suffix in "damaged-1", "damaged-1-wal":
+        shop.journal.with_name(f"values.db.{suffix}").write_text("secret 5")
+    foreign = shop.journal.with_name("values.db.foreign-1")
+    foreign.write_text("of another network")
 
     write_key(shop, fleet.edge_key("shop1").line)
     shop.reload()
     wait_until(lambda: files_with(shop, b"secret", OTHER.encode()) == [])
-    assert shop.values() == {OWN + "pin": "mine"}
+    assert shop.values() == {OWN + "pin": "mine"} and foreign.exists()
     wait_until(lambda: shop.runs()[-1] == OTHER + "pin deleted")
     assert shop.succeeds("values", "--newer").stdout == b""
 

@@ -114,6 +114,18 @@ def test_the_library_fails_with_eperm(fleet):
     assert_nothing_was_written(fleet)
 
 
+def test_the_library_never_takes_a_private_key_of_another_machine_for_a_missing_one(fleet):
+    other = "seedpeer.edge.shop2.pin"
+    with Program(fleet.shop) as program:
+        for error, code in [("EACCES", f'peer.get("{other}")'),
+                            ("EACCES", f'peer.values("tea", "{other}")'),
+                            ("EIO", f'peer.fetch("file~{other}")')]:
+            result = program.call(code)
+            assert result.startswith(error) and "private to another machine" in result, code
+        assert program.call('peer.get("seedpeer.edge.shop1.pin")') == "ok"
+        assert program.call('peer.values("seedpeer.edge.*.pin")') == "ok"
+
+
 def test_the_message_of_an_older_client_is_not_acknowledged(fleet):
     with OlderClient(fleet.shop) as local:
         local.send_bytes(client.frame({"type": "Follow", "seeds": fleet.net.seeds[0],
