@@ -156,37 +156,61 @@ def test_an_edges_oldest_idle_call_makes_way_at_the_door(fleet):
     with contextlib.ExitStack() as stack:
         link = fleet.link_as(THIEF, fleet.alpha)
         calls = [kept_call() for _ in range(EDGE_MAX - 1)]
-        # Attempts to link that were answered with `busy` have made way by now.
         before = rejected(fleet.alpha, "edge_limit")
         kept_call()
         assert rejected(fleet.alpha, "edge_limit") == before + 1
         assert calls[0].ends(5)
+        assert ask(calls[1], "Query", name="ping", within_ms=30000)["verdict"] == "ok"
         link.ping()
 
 
-def test_a_seed_counts_an_edges_relayed_calls_but_not_those_to_it(fleet):
-    def dial(name):
-        return stack.enter_context(fleet.dial_as(name, fleet.seed.address) if name
-                                   else client.Conn(fleet.seed.address))
+class Tunnel(contextlib.ExitStack):
+    """An edge's line at the seed. The edge accepts each call, and then neither reads nor writes."""
 
-    def relayed_call(name):
-        caller = dial(name)
+    def __init__(self, fleet):
+        super().__init__()
+        self.fleet = fleet
+        self.line = self.dial(THIEF)
+        assert ask(self.line, "Listen", address=edge_address(THIEF), incarnation=5,
+                   timeout_ms=60000)["verdict"] == "ok"
+
+    def dial(self, name):
+        seed = self.fleet.seed.address
+        return self.enter_context(self.fleet.dial_as(name, seed) if name else client.Conn(seed))
+
+    def call(self, name):
+        caller = self.dial(name)
         assert ask(caller, "Connect", address=edge_address(THIEF))["verdict"] == "ringing"
-        send(dial(THIEF), "Accept", token=line.recv()["token"])
+        send(self.dial(THIEF), "Accept", token=self.line.recv()["token"])
         while caller.recv()["verdict"] != "ok":
             pass
         return caller
-    with contextlib.ExitStack() as stack:
-        line = dial(THIEF)
-        assert ask(line, "Listen", address=edge_address(THIEF), incarnation=5,
-                   timeout_ms=60000)["verdict"] == "ok"
+
+
+def test_a_seed_counts_an_edges_relayed_calls_but_not_those_to_it(fleet):
+    with Tunnel(fleet) as tunnel:
         for _ in range(EDGE_MAX + 1):
-            relayed_call(None)
-        calls = [relayed_call(THIEF) for _ in range(EDGE_MAX - 1)]
+            tunnel.call(None)
+        calls = [tunnel.call(THIEF) for _ in range(EDGE_MAX - 1)]
         assert rejected(fleet.seed, "edge_limit") == 0
-        assert dial(THIEF).ask("Get Peer List")["count"] == 1
+        assert tunnel.dial(THIEF).ask("Get Peer List")["count"] == 1
         assert calls[0].ends()
-        assert ask(line, "Liveliness", nonce=1)["verdict"] == "ok"
+        assert ask(tunnel.line, "Liveliness", nonce=1)["verdict"] == "ok"
+
+
+@pytest.mark.parametrize("stalled", [False, True])
+def test_a_relayed_call_makes_way_at_once_even_if_its_callee_is_frozen(fleet, stalled):
+    """A seed accepts nobody while several connections are leaving. By itself, a call would end
+    only after 15 s of silence."""
+    with Tunnel(fleet) as tunnel:
+        oldest = tunnel.call(THIEF).sock
+        oldest.settimeout(0.5)
+        with contextlib.suppress(TimeoutError):
+            for _ in range(1000 * stalled):
+                oldest.sendall(bytes(65536))
+        for _ in range(EDGE_MAX - 1):
+            tunnel.call(THIEF)
+        wait_until(lambda: fleet.seed.status()["relay_splices"] == EDGE_MAX - 1, 8)
 
 
 @pytest.mark.sanitize

@@ -78,6 +78,8 @@ class EdgeFleet:
         server that has just started answers `busy`."""
         def accepted_link():
             link, reply = fake.ask_link(server.listen, **client.VALUE_OFFERS)
-            return reply["verdict"] == "accepted" and link
+            if reply["verdict"] == "accepted":
+                return link
+            link.close()  # or it would count against the edge's limit
         fake = self.fake_edge(name)
         return wait_until(accepted_link)
