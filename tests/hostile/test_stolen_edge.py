@@ -268,6 +268,15 @@ def test_a_private_folder_reaches_only_its_edge(fleet):
         assert [state(fleet, name, part) for name in ("shop1", THIEF)] == ["whole", "unknown"]
 
 
+def test_an_edge_keeps_nobody_from_the_file_of_a_relayed_server(net):
+    fleet = EdgeFleet(net)
+    alpha = fleet.server(up=False, store__use_relay="yes").up()
+    film = File().put(alpha)
+    with fleet.dial_as(THIEF, alpha.listen) as thief, fleet.dial_as("shop1", alpha.listen) as shop:
+        for conn in thief, shop:
+            assert ask(conn, "Get File", file=film.ref)["state"] == "whole"
+
+
 class Flood(contextlib.ExitStack):
     """An edge that opens connections, holds files and rewrites its report, in bounded bursts."""
 

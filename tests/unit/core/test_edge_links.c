@@ -214,6 +214,20 @@ FIXTURE_TEST(an_edge_acknowledges_nothing)
 	letter_free(&l);
 }
 
+FIXTURE_TEST(the_answer_of_an_edge_ends_no_audit)
+{
+	struct identity run = other_run(1);
+	int64_t due_ms;
+
+	edge_up(f, 1);
+	assert_true(hear_new(f, 0, &run, 1) && hear_new(f, 0, &run, 3));
+	due_ms = ++f->node->g.audit.due_ms; /* unlike that of a new audit */
+	f->node->n.links[EDGE].pinging = true;
+	answer_ping(f, EDGE);
+	assert_false(f->node->n.links[EDGE].pinging);
+	assert_int_equal(f->node->g.audit.due_ms, due_ms);
+}
+
 FIXTURE_TEST(the_claims_of_an_edge_have_no_effect)
 {
 	static const enum message_type refused[] = {

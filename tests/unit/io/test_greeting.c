@@ -112,6 +112,23 @@ FIXTURE_TEST(members_greet_and_are_told_the_end)
 			 ERR_CLOSED);
 }
 
+FIXTURE_TEST(an_edge_that_is_called_answers_only_as_itself)
+{
+	struct edge_id own = edge_id_of("shop1", 5);
+	struct edge_id other = edge_id_of("shop2", 5);
+	struct message got, reply = { .type = MSG_LIVELINESS_REPLY };
+
+	assert_greets(f, ERR_OK);
+	f->near.channel.bond = (struct edge_bond){ EDGE_OTHER, own };
+	reply.liveliness_reply.id = (struct identity){ 5, edge_address(&own) };
+	assert_ok(talk_send(&f->far, &reply, SOON));
+	assert_ok(talk_recv(&f->near, &got, SOON));
+	message_clear(&got);
+	reply.liveliness_reply.id.addr = edge_address(&other);
+	assert_ok(talk_send(&f->far, &reply, SOON));
+	assert_int_equal(talk_recv(&f->near, &got, SOON), ERR_FORBIDDEN);
+}
+
 FIXTURE_TEST(who_is_cut_off_is_told)
 {
 	size_t got;

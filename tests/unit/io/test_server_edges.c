@@ -18,6 +18,9 @@ struct fixture {
 	size_t count;
 };
 
+/* While this is set, a connection that has to make way does not end. */
+static atomic_bool leaves_slowly;
+
 static bool obey(struct conn *c, char order)
 {
 	if (order == ECHO)
@@ -49,6 +52,8 @@ static void serve(void *, struct conn *c)
 	       sock_recv(c->fd, &byte, 1, &got, INT64_MAX) == ERR_OK &&
 	       obey(c, byte))
 		continue;
+	while (leaves_slowly && waker_stopped(&c->waker))
+		(void)poll(nullptr, 0, 1);
 }
 
 static void open_server(struct fixture *f)
@@ -67,6 +72,7 @@ static void open_server(struct fixture *f)
 
 static void close_server(struct fixture *f)
 {
+	leaves_slowly = false;
 	server_stop(f->server);
 	server_join(f->server);
 	while (f->count > 0)
@@ -163,6 +169,14 @@ FIXTURE_TEST(the_longest_unused_of_that_edges_idle_calls_makes_way)
 	assert_true(says(used, ECHO) && says(busy, ECHO));
 	assert_true(says(foreign, ECHO));
 	assert_int_equal(limited(f), 2);
+}
+
+FIXTURE_TEST(an_idle_call_makes_way_only_once)
+{
+	leaves_slowly = true;
+	(void)call(f, SHOP, IDLE);
+	call_often(f, SERVER_EDGE_MAX, SHOP, BUSY);
+	assert_false(says(greet(f, SHOP), BUSY));
 }
 
 FIXTURE_TEST(an_edge_gets_two_connections_for_files)
