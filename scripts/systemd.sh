@@ -13,6 +13,8 @@
 #   lifeline     releases that would cut that machine off are restored
 #   reboots      releases that reboot: good ones, a wrong key, a broken and an older agent
 #   shops        without a login: upgrade, settings, two exclusions and a new seed
+#   edges        invited shops post, install and answer, but change nothing; one is excluded
+#   conversion   a fleet of 0.17.0 upgrades itself and converts its shops, while one is off
 #   commands     run and check behind routers, across reboots, restarts and new keys
 #   repairs      without a login: upgrades that are cut, a hung reload, apt, a stopped seed
 #   programs     the examples till and office as services, across restarts and an outage
@@ -48,7 +50,9 @@ umask 022
 . tests/soak/containers/boards.sh
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
+. tests/soak/containers/conversion.sh
 . tests/soak/containers/databases.sh
+. tests/soak/containers/edges.sh
 . tests/soak/containers/folders.sh
 . tests/soak/containers/images.sh
 . tests/soak/containers/libraries.sh
@@ -416,6 +420,9 @@ as_ann() {
 	on "${2-alpha}" "cd ~ann; runuser -u ann -- bash -eo pipefail -c ${1@Q}" 2>&1 | tee "$WORK/said"
 }
 
+# as_root SCRIPT [HOST]: likewise.
+as_root() { on "${2-alpha}" "$1" 2>&1 | tee "$WORK/said"; }
+
 # recipe HEADING [PAGE]: the operator's commands, by default in rollouts. `cat FILE` writes what it shows.
 recipe() {
 	section "${2-rollouts}" "$1" | awk '
@@ -436,20 +443,22 @@ upgrade_with() {
 
 push() { as_ann "seedpeer-deploy push $* --sign .ssh/id_ed25519"; }
 
-# fails_with PATTERN COMMAND...: its status is 1, and the operator sees a matching line.
-fails_with() {
+# exits_with STATUS PATTERN COMMAND...: the operator sees a matching line.
+exits_with() {
 	local status=0
-	"${@:2}" || status=$?
-	[ $status = 1 ]
-	grep -q "$1" "$WORK/said"
+	"${@:3}" || status=$?
+	[ $status = "$1" ]
+	grep -q "$2" "$WORK/said"
 }
+
+fails_with() { exits_with 1 "$@"; }
 
 all_applied() { eventually as_ann 'seedpeer-deploy status --all'; }
 
 await_agents() {
 	local host
 	for host in "${HOSTS[@]}"; do
-		eventually as_ann "seedpeer-peer get seedpeer.deploy.agent.$host"
+		eventually as_ann "seedpeer-peer get seedpeer.deploy.agent.$(on "$host" hostname)"
 	done
 }
 
@@ -857,7 +866,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|edges|conversion|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

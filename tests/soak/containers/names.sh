@@ -49,8 +49,6 @@ readings_wait() {
 	eventually on "$1" "seedpeer-peer to posts | grep 'the name $2 $NOT_THE_HOLDER'"
 }
 
-as_root() { on alpha "$1" 2>&1 | tee "$WORK/said"; }
-
 # is_refused NAME COMMAND...: the operator learns that this name is another's.
 is_refused() {
 	! "${@:2}" && grep -q "^$1 .*refused" "$WORK/said" && grep -q "$1 $NOT_THE_HOLDER" "$WORK/said"

@@ -42,6 +42,11 @@ remove_openssh_server() {
 		journalctl --rotate --vacuum-time=1us --quiet'
 }
 
+configure_ssh() {
+	as_ann "$(saved remote 'Logging in with ssh' 1 '>.ssh/config')
+		printf '%s\n' 'Host *' 'BatchMode yes' 'StrictHostKeyChecking accept-new' >>.ssh/config"
+}
+
 open_shops_for_ssh() {
 	local host
 	new_machines alpha
@@ -56,8 +61,7 @@ open_shops_for_ssh() {
 	await_agents
 	listening shop17 >"$WORK/ports"
 	on_all '[ "$(systemctl is-enabled seedpeer-ssh.socket)" = disabled ]; [ ! -e /run/seedpeer-ssh ]'
-	as_ann "$(saved remote 'Logging in with ssh' 1 '>.ssh/config')
-		printf '%s\n' 'Host *' 'BatchMode yes' 'StrictHostKeyChecking accept-new' >>.ssh/config"
+	configure_ssh
 }
 
 # start_following HOST: ann's last command of the recipe, which ends with the file ~ann/ended.

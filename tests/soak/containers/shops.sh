@@ -42,11 +42,11 @@ use_credential() {
 	done
 }
 
-# join_with HOST PACKAGE
+# join_with HOST PACKAGE [TAG]
 join_with() {
 	boot "$1"
 	install_package "$1" "$2"
-	on alpha "$(maintain 'Adding a machine' 1 | sed "s/delta/$1/")"
+	on alpha "$(maintain 'Adding a machine' 1 | sed "s/delta/$1/; s/role=web/${3-&}/")"
 }
 
 # install_servers PACKAGE: beta also serves as ann's laptop.
@@ -173,11 +173,14 @@ change_seeds() {
 	eventually on alpha 'seedpeer-peer doctor'
 }
 
-has_returned() {
+has_the_takings() {
 	on alpha 'seedpeer-peer get takings | grep -x 420
 		seedpeer-peer receive --topic sales --count 1 --wait 2 | grep -x "sale 17"
-		seedpeer-peer download receipts - --wait 5 | cmp - <(seq 100000)' &&
-		grep delta:5345 "$WORK/shop18/etc/seedpeer/config.ini" && has_settings shop18
+		seedpeer-peer download receipts - --wait 5 | cmp - <(seq 100000)'
+}
+
+has_returned() {
+	has_the_takings && grep delta:5345 "$WORK/shop18/etc/seedpeer/config.ini" && has_settings shop18
 }
 
 boot_a_shop() {

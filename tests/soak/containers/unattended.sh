@@ -57,7 +57,7 @@ start_all_traffic() {
 sent() { cat "$WORK"/*/root/sent."$1"; }
 
 # recorded HOST FILE: the items in that file.
-recorded() { grep -oE '[a-z]+-[a-z]+-[0-9]+' "$WORK/$1$2"; }
+recorded() { grep -oE '[a-z]+-[a-z0-9]+-[0-9]+' "$WORK/$1$2"; }
 
 # handled_once KIND HOST FILE: all acknowledged items arrive there, and no item does so twice.
 handled_once() {
