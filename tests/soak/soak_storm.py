@@ -44,8 +44,8 @@ class Storm:
         posts, self.messages = storm_work.Posts(fleet), storm_work.Messages(fleet)
         self.work = [posts, storm_work.Reports(fleet), self.messages, storm_work.Queries(fleet),
                      storm_work.Values(fleet), storm_work.Files(fleet),
-                     storm_work.Folders(fleet, chance.choice(fleet.machines)),
-                     storm_work.Deployments(fleet)]
+                     storm_work.Folders(fleet, chance.choice(fleet.full_members)),
+                     storm_work.Deployments(fleet), storm_work.Refusals(fleet)]
         self.faults = StormFaults(fleet, posts, self.messages)
 
     def use(self, work, machine, pause, chance):
@@ -114,7 +114,8 @@ class Storm:
         for work in self.work:
             work.repeat(fork(self.chance))
         self.until_none("settled", *(work.problems for work in self.work),
-                        lambda: storm_idle.gauges(fleet), lambda: storm_idle.diagnoses(fleet))
+                        lambda: storm_idle.gauges(fleet), lambda: storm_idle.keys(fleet),
+                        lambda: storm_idle.diagnoses(fleet))
         seconds = round(time.monotonic() - began)
         for work in self.work:
             work.end_round()
@@ -128,15 +129,17 @@ class Storm:
 
     def warm_up(self):
         """Does each kind of work, so that what it keeps open is part of the baseline."""
-        self.fleet.boot()
-        self.settle()
-        assert self.fleet.rekey(wait=120).status == 0
+        fleet = self.fleet
+        fleet.boot()
+        self.until_none("ready", lambda: storm_idle.gauges(fleet),
+                        lambda: storm_idle.diagnoses(fleet))
+        assert fleet.rekey("--edge", f"--machine={fleet.edges[1]}", "--wait=120").status == 0
         self.settle()
         self.work_in_calm()
         self.messages.fill_stores(fork(self.chance))
         self.settle()
         for consumer in "worker", "hook":
-            assert '"gap"' in (self.fleet.shops[1].seen / consumer).read_text(), "no loss"
+            assert '"gap"' in (fleet.shops[1].seen / consumer).read_text(), "no loss"
 
     def summary(self):
         calls = ", ".join(f"{type(work).__name__.lower()} {work.counts[True]} of "

@@ -133,7 +133,7 @@ class StormFaults:
 
     @contextlib.contextmanager
     def flood(self, machine, chance):
-        self.messages.flood(machine, chance)
+        self.messages.flood(self.fleet.alpha if machine in self.fleet.edges else machine, chance)
         yield
 
     @contextlib.contextmanager
@@ -158,7 +158,7 @@ class StormFaults:
         """Tries again while other faults keep alpha from signing a new key."""
         for pause in 0, 10, 10, 10:
             time.sleep(pause)
-            if "use only the newest network key" in self.fleet.rekey(wait=10).err:
+            if "use only the newest network key" in self.fleet.rekey("--wait=10").err:
                 self.key_changes += 1
                 break
         yield

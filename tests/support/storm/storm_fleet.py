@@ -1,10 +1,13 @@
-"""The machines of soak_storm.py: three servers with seeds, and three shops behind two routers.
+"""The machines of soak_storm.py: three servers with seeds, and five machines behind two routers.
 
-Two shops share a LAN that is 150 ms away. The stores are small and unequal, so that they can be
-kept full. Each machine reserves the names of all.
+Three of those are shops with the network key, and two are kiosks, which are edges: one is invited,
+and one converted. Two shops and a kiosk share a LAN that is 150 ms away.
+The stores are small and unequal, so that they can be kept full.
+Each machine reserves the names of all.
 """
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -24,7 +27,8 @@ ROUND_TRIP_MS = 150
 # The host whose line it uses, its store in MiB, and whether it compresses.
 LAYOUT = {"alpha": (0, 8, "no"), "beta": (1, 6, "yes"), "gamma": (2, 4, "no"),
           "shop1": (FAR_ROUTER, 4, "yes"), "shop2": (FAR_ROUTER, 1, "no"),
-          "shop3": (NEAR_ROUTER, 2, "yes")}
+          "shop3": (NEAR_ROUTER, 2, "yes"),
+          "kiosk1": (FAR_ROUTER, 2, "yes"), "kiosk2": (NEAR_ROUTER, 1, "no")}
 LARGEST_STORE = max(mib for _, mib, _ in LAYOUT.values()) << 20
 # Each script starts in its machine's directory, and fails while the file `failing` exists there.
 PREAMBLE = 'cd "$1"; [ ! -e failing ] || exit 75\n'
@@ -81,7 +85,8 @@ class StormFleet:
             f"{name} = {seed}\n" for name, seed in zip(LAYOUT, self.net.seeds)))
         self.install_programs()
         self.machines = [self.add_machine(name, name, row[0]) for name, row in LAYOUT.items()]
-        self.alpha, self.beta, self.gamma, *self.shops = self.machines
+        self.full_members, self.edges = self.machines[:-2], self.machines[-2:]
+        self.alpha, self.beta, self.gamma, *self.shops = self.full_members
         self.namesake = self.add_machine("beta", "namesake", SPARE)
         self.namesake.parts = ["daemon"]
         cleanup.callback(self.switch_off)
@@ -117,7 +122,9 @@ class StormFleet:
             "hooks.message": machine.script("message"), "hooks.message_topic": "job",
             "hooks.message_retry_for": "10m", "hooks.lost": machine.script("lost"),
             "hooks.value": machine.script("value"), "hooks.value_retry": "10s",
-            "hooks.value_keys": f"app.> {OFFICE.name}.> file~doc.> file~site",
+            "hooks.value_keys": f"app.> {OFFICE.name}.> file~doc.> file~site "
+                                "seedpeer.edge.> file~seedpeer.edge.>",
+            "security.edge_queries": "note",
             "hooks.post_retry_for": "10m", "queries.note": machine.script("query"),
             "queries.post/orders": machine.script("orders"),
             "queries.post/readings": f"file:{machine.disk.path}/app/readings",
@@ -125,7 +132,17 @@ class StormFleet:
             "queries.post/rejected": f"file:{machine.seen}/rejected"})
         return machine
 
+    def reachable_from(self, machine):
+        return self.full_members + [machine] if machine in self.edges else self.machines
+
+    def invitation_key(self, edge):
+        """The key line of an invitation that alpha makes now."""
+        argv = self.alpha.argv("peer", "invite", edge)
+        return re.search(r"(?m)^key (.*)", subprocess.check_output(argv, text=True))[1]
+
     def boot(self):
+        invited = self.edges[0]
+        invited.install_secret(invited.etc / "key", self.invitation_key(invited))
         for machine in self.machines:
             subprocess.run(machine.argv("deploy", "setup", f"{self.signer}.pub"), check=True,
                            stdout=subprocess.DEVNULL)
@@ -141,10 +158,14 @@ class StormFleet:
             (machine.etc / "draft").rename(machine.etc / "reserved-names")
             machine.disk.sync()
 
-    def rekey(self, wait):
-        call = self.alpha.deploy("rekey", "--since=now", f"--sign={self.signer}", f"--wait={wait}")
+    def rekey(self, *options):
+        call = self.alpha.deploy("rekey", "--since=now", f"--sign={self.signer}", *options)
         self.tell(f"   rekey: {call.status} {call.err!r}")
         return call
+
+    def newer_values(self, edge, *patterns):
+        """Returns the call that lists what the edge has, and its full member lacks."""
+        return edge.peer("values", "--newer", "--json", "--wait=2", *patterns)
 
     def supervise(self, is_calm):
         for machine in self.machines:

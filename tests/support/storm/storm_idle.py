@@ -23,7 +23,7 @@ AT_REST = {
                     "values_failed values_full unknown_values machines_absent failing_queries "
                     "failing_message_hook member_hook_failed open_queries open_requests streams "
                     "stalled_journal stalled_values_file clock_ahead_ms "
-                    "clock_behind_ms".split(), 0),
+                    "clock_behind_ms values_newer edge_no_place".split(), 0),
     "journal_up": 1, "values_file_up": 1, "values_complete": 1}
 STANDING = ("published delivered duplicates recovered lost getdata_sent hooks_run hooks_failed "
             "deaths_reported files_received_bytes journal_failures values_file_failures rejected "
@@ -41,19 +41,37 @@ def gauges(fleet):
                     for name, value in AT_REST.items() if status.get(name) != value)
 
 
+def shared_with(edge, lines):
+    """Omits the values that are private to others, and the records of machines and deployments,
+    of which an edge may have later ones for good."""
+    own = rf"(?!seedpeer\.)|seedpeer\.edge\.{edge}\."
+    return {line for line in lines if re.match(own, json.loads(line)["key"].removeprefix("file~"))}
+
+
 def tables(fleet):
+    """An edge may have newer values, if it says so. The users settle them afterwards."""
     listings = {machine: machine.peer("values", "--json", "--wait=2", ">", "file~>")
                 for machine in fleet.machines}
     for machine, listing in listings.items():
         differing = set(listing.out.splitlines()) ^ set(listings[fleet.alpha].out.splitlines())
-        if listing.status != 0 or differing:
-            yield (f"the values of {machine} differ from alpha's: {listing.err} "
-                   f"{sorted({json.loads(line)['key'] for line in differing})}")
+        newer = []
+        if machine in fleet.edges:
+            differing = shared_with(machine, differing)
+            newer = fleet.newer_values(machine, ">", "file~>").rows()
+        keys = {json.loads(line)["key"] for line in differing} - {row["key"] for row in newer}
+        if listing.status != 0 or keys:
+            yield f"the values of {machine} differ from alpha's: {listing.err} {sorted(keys)}"
+
+
+def keys(fleet):
+    if len({(machine.etc / "key").read_text() for machine in fleet.full_members}) > 1:
+        yield "the full members have different network keys"
+    for edge in fleet.edges:
+        if edge.lines("disk/etc/key") != [fleet.invitation_key(edge)]:
+            yield f"{edge} has more or less than its own newest key"
 
 
 def diagnoses(fleet):
-    if len({(machine.etc / "key").read_text() for machine in fleet.machines}) > 1:
-        yield "the machines have different network keys"
     for machine in fleet.machines:
         doctor = machine.peer("doctor", user=[])
         if doctor.status != 0:
@@ -113,8 +131,9 @@ def census(fleet):
     for machine in fleet.machines:
         listing = machine.peer("to", "peers", "--json")
         assert listing.status == 0, listing
-        figures[f"the daemon of {machine}", "descriptors"] -= len(listing.rows())
-        link_ends += len(listing.rows())
+        edges = machine.status()["edges"]
+        figures[f"the daemon of {machine}", "descriptors"] -= len(listing.rows()) + edges
+        link_ends += len(listing.rows()) + edges
     splices = sum(ask_status(server.directory / f"run/seed-{server}.sock")["relay_splices"]
                   for server in fleet.machines if "seed" in server.parts)
     for unit in "threads", "descriptors":

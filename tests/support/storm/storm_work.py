@@ -28,6 +28,7 @@ from storm_machine import AS_DAEMON
 REFUSAL = re.compile(r"(?<!perhaps )not (published|written|queued)")
 ONE_COPY = re.compile(r"queued|not on this machine's disk")
 APPLIED = ["--applied", "--all", "--json"]
+PRIVATE = "seedpeer.edge."
 NOT_RUN = {"unreachable", "absent", "unsupported", "no-handler", "busy", "expired", "restarted",
            "refused", "skipped"}
 
@@ -47,8 +48,8 @@ class Work:
 
     def is_owed(self, call):
         """Whether the call has succeeded, and no fault can have taken all copies of its data.
-        Without a warning, its machine and a neighbor had one each."""
-        others = [other for other in (*self.fleet.machines, self.fleet.namesake)
+        Without a warning, its machine and a neighbor had one each. An edge is no neighbor."""
+        others = [other for other in (*self.fleet.full_members, self.fleet.namesake)
                   if other is not call.machine]
         is_elsewhere = not ONE_COPY.search(call.err) and not any(
             self.has_forgotten(other, call) for other in others)
@@ -86,7 +87,7 @@ class Messages(Work):
 
     def __init__(self, fleet):
         super().__init__(fleet)
-        self.users, self.sent = [(machine, 3) for machine in fleet.machines], {}
+        self.users, self.sent = [(machine, 3) for machine in fleet.full_members], {}
         self.bulk, self.flooded_until = set(), 0
 
     def has_forgotten(self, machine, call):
@@ -127,7 +128,7 @@ class Messages(Work):
         self.flooded_until = min(self.flooded_until, time.monotonic())
         if not self.bulk:
             return
-        for machine in self.fleet.beta, self.fleet.shops[0]:  # which compress
+        for machine in self.fleet.beta, self.fleet.shops[0], self.fleet.edges[0]:  # which compress
             call = machine.peer("receive", "--topic=bulk", "--wait=5")
             stored = set(call.out.splitlines())
             assert call.status == 0 and stored, call.err
@@ -186,19 +187,24 @@ def repeats(events):
 
 
 class Posts(Work):
-    """Alpha and a shop collect readings in files. Beta's program rejects some orders."""
+    """Alpha, a shop and an edge collect readings in files. Beta's program rejects some orders."""
 
     def __init__(self, fleet):
         super().__init__(fleet)
         self.users = [(machine, 2) for machine in fleet.machines]
         self.targets = {("readings", fleet.alpha): "disk/app/readings",
                         ("readings", fleet.shops[0]): "disk/app/readings",
+                        ("readings", fleet.edges[1]): "disk/app/readings",
                         ("orders", fleet.beta): "seen/orders"}
         self.sent = collections.defaultdict(dict)  # by sender, name and collector; then by text
         self.turns = {machine: threading.Lock() for machine in fleet.machines}
 
+    def targets_of(self, machine):
+        reachable = self.fleet.reachable_from(machine)
+        return [(name, collector) for name, collector in self.targets if collector in reachable]
+
     def act(self, machine, chance):
-        name, collector = chance.choice(list(self.targets))
+        name, collector = chance.choice(self.targets_of(machine))
         kinds = ["good"] * 5 + ["bad"] * (name == "orders")
         fillers = chance.choices(kinds, k=chance.choice([1, 1, 5]))
         if chance.random() < 0.2:
@@ -210,7 +216,7 @@ class Posts(Work):
         return [self.post(machine, name, collector,
                           [self.large_filler((machine, name, collector), chance),
                            "good", *["bad"] * (name == "orders")], "confirm")
-                for machine in self.fleet.machines for name, collector in self.targets]
+                for machine in self.fleet.machines for name, collector in self.targets_of(machine)]
 
     def large_filler(self, queue, chance):
         """Makes a post that travels in pieces, while the queue's share of the store can keep it
@@ -225,7 +231,7 @@ class Posts(Work):
         """It exceeds the smallest queue."""
         fillers = [chance.choice(["." * 1000, chance.randbytes(500).hex()]) for _ in range(1200)]
         machine.lacked_room = True
-        self.post(machine, *chance.choice(list(self.targets)), fillers, "command")
+        self.post(machine, *chance.choice(self.targets_of(machine)), fillers, "command")
 
     def post(self, machine, name, collector, fillers, way):
         with self.turns[machine]:  # so that the numbers are in the order of the queue
@@ -251,7 +257,7 @@ class Posts(Work):
     def repeat(self, chance):
         """An idle sender would notice a restored collector only within an hour."""
         for machine, name, collector in list(self.sent):
-            if collector.restored:
+            if collector.restored and (name, collector) in self.targets_of(machine):
                 self.post(machine, name, collector, ["good"], "command")
 
     def collected(self, collector, file):
@@ -413,7 +419,7 @@ class Queries(Work):
         self.users, self.sent = [(machine, 10) for machine in fleet.machines], {}
 
     def act(self, machine, chance):
-        return self.ask(machine, chance.sample(self.fleet.machines, 2))
+        return self.ask(machine, chance.sample(self.fleet.reachable_from(machine), 2))
 
     def ask(self, machine, asked):
         text = str(next(self.numbers))
@@ -444,8 +450,9 @@ Write = collections.namedtuple("Write", "content call")
 
 
 class Replicated(Work):
-    """Data that every machine installs. Each key has one writer. A subclass has `key_for`,
-    `write`, which returns a Write, and `installed`, which returns the content or "deleted"."""
+    """Data that every machine installs, unless it is private to another edge. Each key has one
+    writer. A subclass has `key_for`, `write`, which returns a Write, and `installed`, which returns
+    the content or "deleted"."""
 
     def __init__(self, fleet, writers, pause):
         super().__init__(fleet)
@@ -496,21 +503,34 @@ class Replicated(Work):
     def problems(self):
         for key in self.writes:
             installed = {machine: self.installed(machine, key) for machine in self.fleet.machines}
+            for edge in self.fleet.edges:
+                is_foreign = PRIVATE in key and f"{PRIVATE}{edge}." not in key
+                if is_foreign and installed.pop(edge) != "deleted":
+                    yield f"{edge} has the private key {key}"
             if len(contents := set(installed.values())) > 1 or not contents <= self.allowed(key):
                 yield f"{key} is {({machine: text[:8] for machine, text in installed.items()})}"
 
 
 class Values(Replicated):
-    """Alpha also writes owned keys."""
+    """Alpha also writes owned keys, and beta the edges' private keys."""
 
     def __init__(self, fleet):
-        super().__init__(fleet, fleet.machines, 4)
+        super().__init__(fleet, fleet.full_members, 4)
 
     def key_for(self, machine, chance):
         keys = [f"app.{machine}.{number}" for number in range(3)]
         if machine is self.fleet.alpha:
             keys += [f"{OFFICE.name}.tea", f"{OFFICE.name}.jam"]
+        if machine is self.fleet.beta:
+            keys += [f"{PRIVATE}{edge}.{name}" for edge in self.fleet.edges for name in "ab"]
         return chance.choice(keys)
+
+    def repeat(self, chance):
+        """An edge can have the only copy of a write that the full members have lost."""
+        for edge in self.fleet.edges:
+            if newer := self.fleet.newer_values(edge).out:
+                call = self.fleet.alpha.peer("put", "--json", data=newer.encode())
+                assert self.record(call, f"the newer values of {edge}").status == 0, call
 
     def act_everywhere(self, chance):
         """Ends with a write whose hook is held up on one machine, which must give no receipt."""
@@ -536,11 +556,14 @@ class Values(Replicated):
 class Uploads(Replicated):
     def repeat(self, chance):
         """The content of an upload can be lost with its machine's disk while its name has
-        spread, and an interrupted upload of a folder may need repeating."""
+        spread, and an interrupted upload of a folder may need repeating. So does one that only
+        an edge still has."""
+        newer = {row["key"].removeprefix("file~") for edge in self.fleet.edges
+                 for row in self.fleet.newer_values(edge, "file~>").rows()}
         for key, writes in self.writes.items():
             machine, new = writes[0].call.machine, writes[self.repeated[key]:]
             is_lost = any(machine.has_undone(write.call) for write in new)
-            if is_lost or not self.is_owed(writes[-1].call):
+            if is_lost or key.removeprefix("file~") in newer or not self.is_owed(writes[-1].call):
                 self.change(machine, key, chance)
             self.repeated[key] = len(writes)
 
@@ -554,13 +577,17 @@ def edition(name, number, size):
 
 
 class Files(Uploads):
+    """Gamma's files are private to an edge."""
+
     SIZES = {"small": 2000, "medium": 200_000, "large": 1_500_000}
 
     def __init__(self, fleet):
-        super().__init__(fleet, [fleet.alpha, *fleet.shops], 12)
+        super().__init__(fleet, [fleet.alpha, fleet.gamma, *fleet.shops], 12)
 
     def key_for(self, machine, chance):
-        return f"file~doc.{machine}.{chance.choice(list(self.SIZES))}"
+        is_private = machine is self.fleet.gamma
+        prefix = f"{PRIVATE}{chance.choice(self.fleet.edges)}" if is_private else f"doc.{machine}"
+        return f"file~{prefix}.{chance.choice(list(self.SIZES))}"
 
     def write(self, machine, key, options, chance):
         data = edition(key, next(self.numbers), self.SIZES[key.rpartition(".")[2]])
@@ -617,3 +644,35 @@ class Deployments(Folders):
 
     def installed(self, machine, key):
         return tree_hash(machine.disk.path / "srv/app")
+
+
+class Refusals(Work):
+    """The edges try what they may not do. Their keys are in use, so `Values` and `Files` would also
+    notice a change."""
+
+    ATTEMPTS = [["send", "--topic=job", "forged"], ["put", "app.alpha.0", "forged"],
+                ["delete", "app.beta.0"], ["upload", "-", "doc.alpha.small"]]
+
+    def __init__(self, fleet):
+        super().__init__(fleet)
+        self.users = [(edge, 10) for edge in fleet.edges]
+
+    def act(self, machine, chance):
+        return self.attempt(machine, chance.choice(self.ATTEMPTS))
+
+    def attempt(self, edge, words):
+        call = edge.peer(*words, data=b"forged")
+        if call.status == 0:
+            self.untrue.append(f"{edge} may {words}")
+        return self.record(call, " ".join(words))
+
+    def act_everywhere(self, chance):
+        for edge, words in itertools.product(self.fleet.edges, self.ATTEMPTS):
+            call = self.attempt(edge, words)
+            assert call.status == 1 and "is an edge" in call.err, call
+        return []
+
+    def problems(self):
+        for machine, consumer in itertools.product(self.fleet.machines, ["worker", "hook"]):
+            if any("forged" in line for line in machine.lines(f"seen/{consumer}")):
+                yield f"the {consumer} of {machine} has a message from an edge"
