@@ -167,6 +167,40 @@ TEST(a_backbone_link_ends_the_outage_without_a_seed)
 	fixture_free(f);
 }
 
+static void move_to(struct fixture *f, struct addr a)
+{
+	step(f, &(struct event){ .kind = EV_LINE,
+				 .line = { .addr = node_self(f->node)->addr,
+					   .direct = a } });
+}
+
+TEST(what_only_another_shop_has_is_queued_while_the_daemon_is_an_edge)
+{
+	struct fixture *f = daemon_of(RELAYED);
+
+	link_to(f, OUTSIDE);
+	sell(f, 1);
+	play(f, "1 drops; pass 10");
+	sell(f, 2);
+	assert_queued(f, 0);
+	move_to(f, edge_address(&(struct edge_id){ { 7 } }));
+	assert_queued(f, 2);
+	seed_fails(f, 0, false);
+	play(f, "pass 200000");
+	step_kind(f, EV_SYNC);
+	assert_queued(f, 2);
+
+	move_to(f, relayed_addr(SELF));
+	link_to(f, INSIDE);
+	step_kind(f, EV_SYNC);
+	assert_queued(f, 2);
+	link_to(f, OUTSIDE);
+	assert_int_equal(sent_count(f, OUTSIDE), 2);
+	answer_ping(f, OUTSIDE);
+	assert_queued(f, 0);
+	fixture_free(f);
+}
+
 TEST(a_new_link_inside_releases_nothing)
 {
 	for (enum kind kind = DIRECT; kind <= ALL_RELAYED; kind++) {
