@@ -48,12 +48,18 @@ static bool was_full(const struct key_survey *s, const char *name,
 	       (key == nullptr || strcmp(e->key, key) == 0);
 }
 
-static bool reports_say_edge(const struct assignment *a, const char *name)
+/* Returns the machine key for which the draft has a line, or NULL. */
+static const char *drafted_key(const struct assignment *a, const char *name)
 {
 	const struct key_entry *line =
 		key_list_find(&a->draft->machines, name, nullptr);
-	bool full = was_full(a->s, name, line != nullptr ? line->key : nullptr,
-			     a->since_ms);
+
+	return line != nullptr ? line->key : nullptr;
+}
+
+static bool reports_say_edge(const struct assignment *a, const char *name)
+{
+	bool full = was_full(a->s, name, drafted_key(a, name), a->since_ms);
 
 	return key_list_has_edge(&a->s->known->all, name,
 				 full ? a->since_ms : UINT64_MAX);
@@ -84,16 +90,33 @@ static bool network_has_edges(const struct key_survey *s)
 	       key_list_has_edge(&s->known->all, nullptr, UINT64_MAX);
 }
 
+/* With NULL for `key`, any entry of that name counts. */
+static bool is_recorded(const struct key_survey *s, const char *name,
+			const char *key)
+{
+	return key_list_find(&s->known->all, name, key) != nullptr ||
+	       key_list_find(&s->notice->machines, name, key) != nullptr ||
+	       key_list_find(&s->notice->excluded, name, key) != nullptr;
+}
+
 static bool is_known(const struct key_survey *s, const char *name)
 {
 	return survey_member(s, name) != nullptr ||
-	       key_list_find(&s->known->all, name, nullptr) != nullptr ||
-	       key_list_find(&s->notice->machines, name, nullptr) != nullptr ||
-	       key_list_find(&s->notice->excluded, name, nullptr) != nullptr;
+	       is_recorded(s, name, nullptr);
 }
 
-/* An unknown name, which only --keep can add, may be that of a box that was
- * invited but never online. */
+/* A key that was never reported, which only --keep can add, may be that of a
+ * box that was invited but never online. Such a box often takes the name of the
+ * dead or stolen machine that it replaces. */
+static bool may_be_invited(const struct assignment *a, const char *name)
+{
+	const struct machine *m = survey_member(a->s, name);
+
+	return !is_recorded(a->s, name, drafted_key(a, name)) &&
+	       (m == nullptr ||
+		(m->absent && is_recorded(a->s, name, nullptr)));
+}
+
 static bool is_edge(const struct assignment *a, const char *name)
 {
 	const struct key_survey *s = a->s;
@@ -102,7 +125,7 @@ static bool is_edge(const struct assignment *a, const char *name)
 		return false;
 	return is_listed(a->order->edges, name) || notices_say_edge(s, name) ||
 	       reports_say_edge(a, name) || members_say_edge(s, name) ||
-	       (!is_known(s, name) && network_has_edges(s));
+	       (may_be_invited(a, name) && network_has_edges(s));
 }
 
 static bool has_entry(const struct key_notice *n, const char *name)
@@ -188,8 +211,8 @@ void roles_list_demotions(const struct key_survey *s,
 		if (e->edge && !is_listed(o->edges, e->name) &&
 		    was_full(s, e->name, nullptr, since_ms))
 			buf_fmt(doubts,
-				"%s has had the network key, but is also known "
-				"as an edge, so it would lose that key; to "
+				"%s has had the network key, but may be an "
+				"edge now, so it would lose that key; to "
 				"prevent that, add --full %s\n",
 				e->name, e->name);
 	}
