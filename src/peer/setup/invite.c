@@ -2,6 +2,8 @@
 
 #include "base/commands.h"
 #include "base/path.h"
+#include "base/revocation.h"
+#include "base/typed.h"
 #include "config/join_file.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
@@ -39,6 +41,16 @@ static bool check_name(const struct config *c, const char *name,
 	return true;
 }
 
+static const char *describe(enum err e)
+{
+	if (e == ERR_TOO_LONG)
+		return "is too long for an invitation";
+	if (e != ERR_SYSTEM)
+		return err_text(e);
+	return errno == EACCES ? "cannot be read; run this as root"
+			       : strerror(errno);
+}
+
 /* Reads the signers beside the configuration, if there are any. They decide who
  * gets root on the edge, so no other user may be able to change them. */
 static bool read_signers(const char *config, struct buf *out, struct buf *why)
@@ -55,12 +67,8 @@ static bool read_signers(const char *config, struct buf *out, struct buf *why)
 	if (stat(buf_said(&path), &st) != 0 && errno == ENOENT)
 		return true;
 	e = files_read_path(buf_said(&path), INVITED_SIGNERS_MAX, out);
-	if (e == ERR_SYSTEM && errno == EACCES)
-		fault = "cannot be read; run this as root";
-	else if (e == ERR_TOO_LONG)
-		fault = "is too long for an invitation";
-	else if (e != ERR_OK)
-		fault = e == ERR_SYSTEM ? strerror(errno) : err_text(e);
+	if (e != ERR_OK)
+		fault = describe(e);
 	else if ((st.st_uid != 0 && st.st_uid != geteuid()) ||
 		 (modes_judged(&st) & 022) != 0)
 		fault = "another user can change it";
@@ -83,6 +91,30 @@ static bool become_key_owner(const struct options *o)
 	complain("peer: cannot switch to the key file's owner: %s\n",
 		 strerror(errno));
 	return false;
+}
+
+/* An older copy of the signers may have lines that the agent here ignores. A
+ * new edge would trust them, because it has no list of revoked lines. */
+static bool drop_revoked(struct buf *signers, struct buf *why)
+{
+	static const char path[] = SYSTEM_STATE "/" REVOKED;
+	SCOPED_BUF revoked = {}, rest = {};
+	enum err e;
+
+	/* A folder that this user cannot enter is another user's agent's. */
+	if (signers->len == 0 ||
+	    (access(path, F_OK) != 0 && (errno == ENOENT || errno == EACCES)))
+		return true;
+	e = files_read_path(path, SIGNERS_MAX, &revoked);
+	if (e != ERR_OK)
+		return files_explain(why, path, describe(e)) == ERR_OK;
+	typed_unmark(signers->data, signers->len);
+	revocation_filter(buf_said(signers), buf_said(&revoked), &rest);
+	if (signers->failed || revoked.failed || rest.failed)
+		return refuse(why, err_text(ERR_NOMEM));
+	buf_reset(signers);
+	buf_add(signers, rest.data, rest.len);
+	return true;
 }
 
 static bool derive_keys(const struct config *c, const char *name,
@@ -126,7 +158,8 @@ int invite_run(const struct options *o)
 	struct keyring keys = {};
 	int status = EXIT_CONFIG;
 	bool ok = check_name(c, name, &why) &&
-		  read_signers(o->config_path, &signers, &why);
+		  read_signers(o->config_path, &signers, &why) &&
+		  drop_revoked(&signers, &why);
 
 	if (ok && !become_key_owner(o))
 		return EXIT_FAILED;

@@ -7,6 +7,7 @@ import tempfile
 import pytest
 from edge_fleet import EdgeFleet
 from exclusion import new_network_key
+from machine_helpers import needs_root
 from net import PEER, SEED
 from new_machine import NewMachine, version_1
 from noise import EdgeKey
@@ -90,6 +91,25 @@ def test_signers_reach_only_a_new_edge(net, server):
     laptop.set_up("join", "-", input=version_1("seed 127.0.0.1:1", f"key {server.key}",
                                                f"signer {line}"))
     assert not (laptop.home / "signers").exists()
+
+
+@pytest.mark.hosts
+@needs_root
+def test_an_invitation_brings_no_revoked_signer_back(net, server):
+    (ann, _), (bob, _) = server.add_signer("ann"), server.add_signer("bob")
+    (server.folder / "signers").write_bytes(f"\ufeff{ann}\r\n{bob}\n".encode())
+    revoked = net.directory / "lib/seedpeer-deploy/revoked-signers"
+    revoked.parent.mkdir(parents=True)
+    invite = ("unshare", "-m", "sh", "-ec", 'mount --bind "$0" /var/lib; exec "$@"',
+              revoked.parents[1], PEER, "-c", server.folder / "config.ini", "invite", NAME)
+    revoked.write_text(f"# seedpeer-revoked-signers 1 signers 7\n{ann.removesuffix(' ann')}\n")
+    assert net.run(*invite).stdout == version_1(
+        *server.seeds, f"key {EdgeKey(server.key, NAME).line}", f"signer {bob}")
+
+    revoked.unlink()
+    revoked.mkdir()
+    done = net.run(*invite)
+    assert (done.returncode, done.stdout) == (78, b"") and b"revoked-signers" in done.stderr
 
 
 def test_invite_refuses_what_would_give_an_edge_too_much(server):

@@ -1,6 +1,6 @@
 /* What must stay private or revoked: the output of steps, evident secrets, and
  * the lines that a release has removed from `signers`. */
-#include "deploy/pure/revocation.h"
+#include "base/revocation.h"
 #include "deploy/pure/step_output.h"
 
 #include "test.h"

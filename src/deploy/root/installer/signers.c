@@ -1,7 +1,7 @@
 #include "deploy/root/installer/signers.h"
 
+#include "base/revocation.h"
 #include "base/typed.h"
-#include "deploy/pure/revocation.h"
 #include "deploy/root/durable.h"
 #include "deploy/root/place.h"
 #include "deploy/root/run.h"

@@ -1,4 +1,6 @@
-#include "deploy/pure/revocation.h"
+#include "base/revocation.h"
+
+#include <string.h>
 
 #define BLANKS " \t\r"
 /* Every SSH public key begins with a small 32-bit length, in base64. */
@@ -25,15 +27,18 @@ static bool read_grant(const char *line, struct buf *grant)
 		buf_fmt(grant, "%c%.*s%s", grant->len > 0 ? ' ' : '\n', (int)n,
 			line, is_key ? "\n" : "");
 		if (is_key)
-			return allocated((char *)buf_text(grant));
+			return true;
 		line += n + strspn(line + n, BLANKS);
 	}
 	return false;
 }
 
-static bool contains(struct buf *set, const struct buf *grant)
+/* Without memory, the set fails. */
+static bool contains(struct buf *set, struct buf *grant)
 {
-	return strstr(allocated((char *)buf_text(set)), grant->data) != nullptr;
+	set->failed |= buf_text(grant) == nullptr;
+	return buf_text(set) == nullptr ||
+	       strstr(set->data, grant->data) != nullptr;
 }
 
 /* Adds the list's grants to a set, which has a newline around each. */
@@ -62,6 +67,7 @@ bool revocation_filter(const char *list, const char *revoked, struct buf *out)
 			buf_add(out, list, (size_t)(next_line(list) - list));
 		}
 	}
+	out->failed |= set.failed;
 	return any;
 }
 
@@ -75,5 +81,7 @@ void revocation_update(const char *revoked, const char *before,
 	listed = set.len;
 	add_grants(revoked, &set);
 	add_grants(before, &set);
-	buf_str(out, (char *)allocated((char *)buf_text(&set)) + listed);
+	out->failed |= set.failed;
+	if (!set.failed)
+		buf_add(out, set.data + listed, set.len - listed);
 }
