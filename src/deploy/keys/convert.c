@@ -26,6 +26,9 @@ static const char *find_obstacle(const struct inquiry *q,
 	const char *name = m->about.name;
 	struct machine_report r;
 
+	/* Until a converted machine is back, it is listed as a full member. */
+	if (m->edge || notice_marks_edge(s.notice, name))
+		return nullptr;
 	if (is_seed_host(&q->store.config, name))
 		return "is the host of a seed";
 	if (roles_obstacle(&s, name) != nullptr)
@@ -51,8 +54,7 @@ bool convert_choose(const struct inquiry *q, const struct arguments *a,
 	for (size_t i = 0; ok && i < chosen.count; i++) {
 		const struct machine *m = &chosen.machines[i];
 		const char *name = m->about.name;
-		const char *obstacle =
-			m->edge ? nullptr : find_obstacle(q, m, a->force);
+		const char *obstacle = find_obstacle(q, m, a->force);
 
 		if (obstacle != nullptr)
 			SAY("%s stays a full member, because it %s", name,

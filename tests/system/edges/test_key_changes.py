@@ -98,6 +98,7 @@ def test_a_conversion_leaves_out_what_it_would_cut_off(net):
     draft = site.draft("rekey", "--edge", "--machine", "off", "--machine", "shop", "--force")
     done = site.submit(site.sign(draft)).expect("1 applied applied absent applied")
     assert "off becomes an edge" in done.stderr and "lately" not in done.stderr
+    assert site.draft("rekey", "--edge", "--machine", "off")
     off.boot()
     site.wait_applied()
     assert_roles(site, [off, shop], [beta])
@@ -135,6 +136,10 @@ def test_a_message_that_a_conversion_overtakes_is_reported_and_kept(net):
 def test_an_edge_stays_one_when_it_is_excluded_or_was_never_online(net):
     site = site_with_edges(net, "lost", "shop")
     alpha, lost, shop = site.hosts
+    site.power_off(shop)
+    assert site.draft("rekey", "--edge", "--machine", "shop")
+    shop.boot()
+    site.wait_applied()
     box = site.add("box", edge=True)
     net.run("ssh-keygen", "-qted25519", "-N", "", "-C", "box", "-f", box.directory / "machine-key")
     old = lost.key()

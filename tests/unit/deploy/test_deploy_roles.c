@@ -278,6 +278,18 @@ TEST(a_mark_is_no_exclusion)
 	free(r.rows);
 }
 
+TEST(a_machine_is_listed_with_its_latest_role)
+{
+	struct key_survey survey = survey_of(&(struct scene){
+		"0", .seen = "bakery key B at 1, bakery key B at 2 edge" });
+	struct survey_result r = survey_compute_verdicts(&survey, NULL);
+
+	assert_int_equal(r.count, 1);
+	assert_int_equal(r.rows[0].machine.time, 1);
+	assert_true(r.rows[0].machine.edge);
+	free(r.rows);
+}
+
 TEST(a_server_refuses_a_competing_notice_that_promotes_an_edge)
 {
 	static const struct scene scene = {
