@@ -56,7 +56,7 @@ def become_worker(config, number):
     os.environ.update(PYTEST_XDIST_WORKER=f"gw{number}",
                       PYTEST_XDIST_WORKER_COUNT=str(config.option.workers))
     folders = config._tmp_path_factory
-    folders._basetemp = folders.mktemp("worker")
+    folders._basetemp = folders.mktemp(f"gw{number}-")
     capture = config.pluginmanager.getplugin("capturemanager")
     capture.stop_global_capturing()
     with open(os.devnull, "r+") as nothing:
