@@ -8,18 +8,9 @@
 #include "seed/service.h"
 
 #include "io/os/clock.h"
+#include "wire/machine.h"
 
 #include <stdlib.h>
-
-/* Each edge has one such address, so it cannot fill the list. */
-static struct addr stand_in_address(const struct addr *edge)
-{
-	struct edge_id id = edge_id_of_address(edge);
-
-	for (size_t i = 0; i < sizeof id.b; i++)
-		id.b[i] ^= UINT8_MAX;
-	return edge_address(&id);
-}
 
 /* Returns whether the stand-in is new. */
 static bool list_stand_in_locked(struct seed *s, struct member_record m,
@@ -27,7 +18,8 @@ static bool list_stand_in_locked(struct seed *s, struct member_record m,
 {
 	struct hash lease;
 
-	m.id = (struct identity){ incarnation, stand_in_address(&m.id.addr) };
+	m.id = (struct identity){ incarnation,
+				  machine_clone_address(&m.id.addr) };
 	if (registry_renew(s->registry, &m.id, clock_ms()) == ERR_OK)
 		return false;
 	crypto_random(&lease, sizeof lease);
@@ -76,7 +68,7 @@ void clones_note_taken(struct seed *s, const struct identity *clone)
 void clones_note_listed(struct seed *s, const struct identity *edge)
 {
 	struct identity stand_in = { edge->incarnation,
-				     stand_in_address(&edge->addr) };
+				     machine_clone_address(&edge->addr) };
 
 	mutex_lock(&s->mu);
 	(void)registry_remove(s->registry, &stand_in);

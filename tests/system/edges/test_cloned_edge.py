@@ -29,7 +29,13 @@ def test_a_clone_shows_as_a_duplicate_until_it_takes_over(net):
     fleet.seeds[0].wait_log("two machines use the invitation of shop1")
     clone.process.wait_log("another machine has the same name")
     assert [row["name"] for row in shops(alpha)] == ["shop1", "shop1"]
+    shown = [peer for peer in alpha.ask("map")[0]["peers"] if "edge" in peer]
+    assert sorted((peer.get("name"), peer.get("why", "")) for peer in shown) == [
+        ("shop1", ""), ("shop1", "two machines use its invitation")]
     wait_started(*fleet.seeds)
+    for host in alpha, shop, clone:
+        done = host.run("doctor")
+        assert done.returncode != 0 and b"two machines use (1): shop1;" in done.stdout, done
     for task in [("query", "ping", "--all"), ("query", "ping", "--machine", "shop1"),
                  ("put", "tea", "1", "--confirm", "--all", "--wait", "1")]:
         assert alpha.run(*task).returncode != 0, task
