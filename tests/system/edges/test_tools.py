@@ -14,7 +14,7 @@ from net import freeze, wait_until
 def fleet(net):
     """The server alpha, with a survey, and the edges shop1 and shop2."""
     fleet = EdgeFleet(net)
-    fleet.server(http__survey="1s", http__page="talk")
+    fleet.server(http__survey="1s", http__page="talk").wait_status(machines=1, only_full_member=0)
     for name in "shop1", "shop2":
         fleet.edge(name, peer__tags="role=shop", http__page="talk")
     fleet.settle()
@@ -143,12 +143,14 @@ def test_doctor_names_newer_values_and_refused_writes(fleet):
     wait_until(lambda: re.search("wrong +edges: with newer .*: shop1;", doctor(alpha)[1]))
     assert [peer["name"] for peer in alpha.ask("map")[0]["peers"] if "newer_values" in peer] == [
         "shop1"]
+    wait_until(lambda: 'seedpeer_values_newer{machine="shop1"} 1' in
+               get(alpha.process, "/metrics/machines")[2].splitlines())
 
 
 @pytest.mark.slow
 def test_an_edge_that_finds_no_free_place_says_so(net):
     fleet = EdgeFleet(net)
-    alpha = fleet.server()
+    alpha = fleet.server(http__page="talk")
     links = [fleet.link_as(f"fake{i}", alpha) for i in range(234)]
     shop = fleet.edge("shop1")
     shop.wait_status(edge_no_place=1)
@@ -158,6 +160,8 @@ def test_an_edge_that_finds_no_free_place_says_so(net):
     assert re.search("note +edges: without a link .*: shop1;", doctor(alpha)[1])
     assert [peer["seeds"] for peer in alpha.ask("map")[0]["peers"] if peer.get("name") == "shop1"] \
         == [[0]]
+    wait_until(lambda: [peer["name"] for peer in page(alpha, "/map?problems=1")["peers"]
+                        if "no_place" in peer] == ["shop1"])
     links[0].close()
     shop.wait_status(edge_no_place=0, neighbors=1)
 

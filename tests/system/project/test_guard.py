@@ -41,6 +41,11 @@ def test_waits(daemon):
     while True:
         time.sleep(0.1)
 """
+SIDE_BY_SIDE = """import os, pytest
+@pytest.mark.parametrize("n", range(3))
+def test_has_its_own_ports(n):
+    open("{PYTEST_XDIST_WORKER} of {PYTEST_XDIST_WORKER_COUNT}".format(**os.environ), "x").close()
+"""
 IN_A_THREAD = """import pytest, threading
 threading.Thread(target=pytest.main, args=[["-sv"]]).start()
 threading.Event().wait(60)
@@ -56,8 +61,8 @@ def run_tests(net, *arguments, tests=TESTS):
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
 
 
-def with_workers(net, count, tests):
-    done = run_tests(net, "-m", "pytest", "-p", "workers", "-n", str(count), tests=tests)
+def with_workers(net, count, tests, *options):
+    done = run_tests(net, "-m", "pytest", "-p", "workers", "-n", str(count), *options, tests=tests)
     return done.returncode, done.stdout.decode()
 
 
@@ -78,6 +83,18 @@ def test_workers_report_each_test_once_even_if_one_dies(net, count):
     assert status == 1 and "2 failed, 11 passed, 1 skipped, 1 warning, 1 error" in said, said
     for text in "worker ended with status -9", "its output", "assert [1] == [2]", "left over":
         assert text in said
+
+
+def test_each_worker_knows_its_number(net):
+    status, said = with_workers(net, 3, SIDE_BY_SIDE)
+    assert status == 0, said
+    assert sorted(path.name for path in net.directory.glob("gw*")) == [
+        "gw0 of 3", "gw1 of 3", "gw2 of 3"]
+
+
+def test_a_test_that_a_worker_skips_fails_with_no_skips(net):
+    status, said = with_workers(net, 2, "import pytest\ndef test(): pytest.skip()", "--no-skips")
+    assert status == 1 and "1 failed" in said, said
 
 
 @pytest.mark.parametrize("how", ["os.kill(os.getppid(), signal.SIGINT)",
