@@ -170,6 +170,18 @@ def test_a_lost_table_is_complete_only_when_the_operator_says_so(net):
     assert stopped_state(alpha) == 1
 
 
+def test_a_table_that_has_refused_values_cannot_be_declared_complete(net):
+    fleet = EdgeFleet(net)
+    alpha, small = fleet.server(), fleet.server("beta", store__max_values="128K")
+    fleet.settle()
+    small.wait_status(values_complete=1)
+    alpha.put({f"big{i}": "x" * 60000 for i in range(10)})
+    small.wait_status(values_complete=0)
+    refusal = small.run("to", "complete")
+    assert refusal.returncode == 1 and b"max_values" in refusal.stdout
+    assert small.status()["values_complete"] == 0
+
+
 @pytest.mark.sanitize
 def test_a_conversion_erases_the_private_keys_of_others_and_its_reversal_fetches_them(net):
     fleet = EdgeFleet(net)
@@ -208,13 +220,14 @@ def test_a_conversion_keeps_the_writes_that_no_other_machine_has(net):
     alpha.succeeds("put", OTHER + "old", "secret", "--confirm", "--all")
     shop.put({OTHER + "sent": "secret"})
     alpha.down()
-    shop.put({"tea": "260", OTHER + "pin": "1234"})
+    shop.put({"tea": "260", OTHER + "pin": "1234", "seedpeer.deploy.agent.alpha": "secret"})
     write_key(shop, fleet.edge_key("shop1").line)
     shop.reload()
     shop.process.wait_log("may exist nowhere else")
     dropped = shop.journal.with_name("values.dropped")
-    wait_until(lambda: files_with(shop, b"secret", b"1234") == [dropped.name])
+    wait_until(dropped.exists)
     assert json.loads(dropped.read_text())["key"] == OTHER + "pin"
+    wait_until(lambda: files_with(shop, b"secret", b"1234") == [dropped.name])
 
     alpha.up()
     for lines in dropped.read_bytes(), shop.succeeds("values", "--newer", "--json").stdout:
