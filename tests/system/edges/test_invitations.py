@@ -8,7 +8,7 @@ import pytest
 from edge_fleet import EdgeFleet
 from exclusion import new_network_key
 from machine_helpers import needs_root
-from net import PEER, SEED
+from net import PEER, SEED, free_port
 from new_machine import NewMachine, version_1
 from noise import EdgeKey
 
@@ -88,8 +88,8 @@ def test_signers_reach_only_a_new_edge(net, server):
         *server.seeds, f"key {EdgeKey(server.key, NAME).line}", "signer * nonsense"))
     assert done.returncode == 1 and b"has joined, but has no agent" in done.stderr
 
-    laptop.set_up("join", "-", input=version_1("seed 127.0.0.1:1", f"key {server.key}",
-                                               f"signer {line}"))
+    laptop.set_up("join", "-", input=version_1(f"seed 127.0.0.1:{free_port('127.0.0.1')}",
+                                               f"key {server.key}", f"signer {line}"))
     assert not (laptop.home / "signers").exists()
 
 

@@ -29,7 +29,7 @@ class Line:
         self.now += min(seconds, timeout)
         if seconds > timeout:
             raise TimeoutError
-        answer = self.office["store"](self.db, data).encode()
+        answer = self.office["store"](self.db, SimpleNamespace(data=data, edge=None)).encode()
         return self.seedpeer.Results(True, "", [
             SimpleNamespace(result="ok", data=answer, truncated=False)])
 
