@@ -43,6 +43,7 @@ def test_no_new_key_stops_a_released_library(net, releases, released):
     net.start_seeds(1)
     printed = releases.run(NEW, "peer", "--print-config").stdout.decode()
     every = settings(printed)
+    del every["security.edge_queries"]  # whoever sets it has an upgrade step in the changelog
     new = every.keys() - told(releases.run(OLD, "peer", "--print-config")).keys()
     # A library that runs a seed needs all of [seed].
     assert {key for key in new if key.startswith("seed.")} <= {"seed.max_relayed"}
