@@ -103,7 +103,6 @@ def test_http_answers_403(fleet):
     assert_nothing_was_written(fleet)
 
 
-@pytest.mark.sanitize
 def test_the_library_fails_with_eperm(fleet):
     with Program(fleet.shop) as program:
         for count, code in enumerate(['peer.send("a")', 'peer.publish("a")', 'peer.put("tea", "1")',
