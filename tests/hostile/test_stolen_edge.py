@@ -277,6 +277,14 @@ def test_an_edge_keeps_nobody_from_the_file_of_a_relayed_server(net):
             assert ask(conn, "Get File", file=film.ref)["state"] == "whole"
 
 
+def test_an_edge_gets_two_files_at_a_time(fleet):
+    film = upload(fleet, "film", File())
+    with contextlib.ExitStack() as stack:
+        for expected in "whole", "whole", "busy":
+            conn = stack.enter_context(fleet.dial_as(THIEF, fleet.alpha.listen))
+            assert ask(conn, "Get File", file=film.ref, probe=False)["state"] == expected
+
+
 class Flood(contextlib.ExitStack):
     """An edge that opens connections, holds files and rewrites its report, in bounded bursts."""
 
@@ -330,7 +338,6 @@ def test_other_edges_are_served_while_one_floods(fleet):
         shop.succeeds("post", "sales", "tea", "--machine", "alpha", "--confirm")
         late = fleet.edge("shop2")
         assert late.succeeds("download", "film", "-").stdout == film.data
-        assert state(fleet, THIEF, film, probe=False) == "busy"
         assert fleet.seed.status()["relay_splices"] <= EDGE_MAX + 2
     assert json.loads(fleet.sales.read_text())["machine"] == "shop1"
     assert alpha.lookup([f"seedpeer.deploy.machine.{THIEF}"])

@@ -16,14 +16,17 @@ def test_more_queues_than_connections_take_turns(net):
     alpha = fleet.server(**{f"queries__post/{name}": f"file:{sales}" for name in names})
     shop = fleet.edge()
     fleet.settle()
-    posted = [*names, names[0]]
-    for name in posted:
-        status, answer = shop.call("POST", f"/v1/posts?name={name}&machine=alpha", name.encode())
-        assert status == 200, answer
-    wait_until(lambda: sales.exists() and sales.read_text().count("\n") == len(posted))
+    posted = []
+    # On a busy machine, the first calls of a round can end before its last ones begin.
+    while alpha.status()["rejected"]["edge_limit"] == 0:
+        for name in [*names, names[0]]:
+            status, answer = shop.call("POST", f"/v1/posts?name={name}&machine=alpha",
+                                       name.encode())
+            assert status == 200, answer
+            posted.append(name)
+        wait_until(lambda: sales.exists() and sales.read_text().count("\n") == len(posted))
     posts = map(json.loads, sales.read_text().splitlines())
     assert sorted(post["data"] for post in posts) == sorted(posted)
-    assert alpha.status()["rejected"]["edge_limit"] > 0
     assert shop.status()["neighbors"] == 1
 
 
