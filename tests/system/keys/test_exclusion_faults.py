@@ -61,6 +61,8 @@ def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: 
     site = ExclusionSite(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     alpha.boot()
+    # A new table waits for each live member, and the old daemon gets no link.
+    site.wait_applied(alpha)
     shop.process = shop.daemon(program=str(released / "bin" / "peer"))
     shop.start_agent(wait=False)
     wait_until(lambda: site.machines().summary == "1 applied no-agent", 30)
