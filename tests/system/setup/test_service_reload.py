@@ -1,4 +1,5 @@
-"""The reload command of the systemd units returns only when the daemon has reloaded."""
+"""The reload command of the systemd units returns only when the daemon has reloaded.
+The marker then tells settings.target whether the daemon needs a restart."""
 
 import re
 import signal
@@ -35,3 +36,7 @@ def test_a_reload_waits_for_the_daemon(net, program):
     finally:
         daemon.send_signal(signal.SIGCONT)
     assert reload.wait(10) == 0
+    assert marker.read_text() == "complete\n"
+    net.config.write_text(net.config.read_text() + "\n[http]\npublic = yes\n")  # needs a restart
+    assert net.run("sh", "-c", script, env=env).returncode == 0
+    assert marker.read_text() == ""

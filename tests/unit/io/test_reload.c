@@ -97,6 +97,26 @@ TEST(what_stays_may_contradict_what_is_new)
 	assert_false(r.now->security.sign);
 }
 
+TEST(only_a_file_that_is_taken_whole_is_all_in_effect)
+{
+	static const struct {
+		const char *text;
+		bool all_in_effect;
+	} files[] = {
+		{ "[seeds]\na=127.0.0.1:1\n[overlay]\nsample=7\n", true },
+		{ "[seeds]\na=127.0.0.1:1\n[overlay]\nsimple=7\n", false },
+		{ "[seeds]\na=127.0.0.1:1\n[overlay]\nsample=7\n", true },
+		{ "[seeds]\na=127.0.0.1:1\n[peer]\nstate_dir=x\n", false },
+		{ "[seeds]\na=127.0.0.1:1\n[peer]\nstate_dir=x\n", false },
+		{ "[seeds]\na=127.0.0.1:1\n[seed]\nperiod=9s\n", true },
+	};
+
+	for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+		(void)reload(files[i].text);
+		assert_int_equal(r.all_in_effect, files[i].all_in_effect);
+	}
+}
+
 TEST(history_takes_effect_even_at_its_default_value)
 {
 	(void)reload("[seeds]\na = 127.0.0.1:1\n");
