@@ -1,5 +1,5 @@
 """upgrade.target works with the latest release, and takes turns with an installed one of 0.11.0.
-The agent and dpkg are real. The packages are empty; scripts/systemd.sh uses the real ones."""
+The agent and dpkg are real. The packages have one file; scripts/systemd.sh uses the real ones."""
 
 import os
 import re
@@ -41,7 +41,10 @@ def pack_release(folder, version):
     for name in "seedpeer", *LIBRARIES:
         control.write_text(f"Package: {name}\nVersion: {version}\nArchitecture: all\n"
                            "Maintainer: nobody\nDescription: test\n")
+        (folder / "tree/usr").mkdir()
+        (folder / "tree/usr" / name).write_text(version)
         run("dpkg-deb", "-Znone", "-b", folder / "tree", packages)
+        shutil.rmtree(folder / "tree/usr")
     return packages
 
 
@@ -63,6 +66,8 @@ def test_both_targets_upgrade_restore_and_go_back(net, released, monkeypatch, is
     fleet = Solo(net)
     fleet.first.deploy_program = str(released / "bin/deploy") if is_old else DEPLOY
     fleet.restart_agent()
+    assert push(today, damaged, "1 failed") == "1111"  # the first push has saved the packages
+    assert [file.read_text() for file in (net.directory / "os/usr").iterdir()] == ["1"] * 4
     for target in today, earlier:
         assert push(target, two) == "2222"
         assert push(today, damaged, "1 failed") == "2222"

@@ -41,16 +41,9 @@ offer_to_systems() {
 	offer_later "$for_testing" "$1" "build/packages/$new"
 }
 
-tag_systems() {
-	as_ann "$(recipe 'Tagging machines with their system' remote)"
-	eventually on_all '. /etc/os-release
-		seedpeer-peer members --tag system=$VERSION_CODENAME | grep -w $HOSTNAME'
-	eventually on alpha 'seedpeer-peer query ping --tag role=web --expect 2'
-}
-
 upgrade_systems() {
 	copy_upgrade_target
-	as_ann "$(recipe 'Several systems' | sed "s,packaging/deploy/,,; s/forky/$new/g; s/bookworm/$old/g")"
+	as_ann "$(recipe 'Several systems' | sed s,packaging/deploy/,,)"
 }
 
 # runs_with HOST SUFFIX SONAME: it runs that version, with that shared libsodium.
@@ -60,9 +53,10 @@ runs_with() {
 }
 
 push_to_the_wrong_systems() {
-	fails_with 'reload: .*cannot run here.*; restored' push "$new/upgrade.target" "build/packages/$old"
 	fails_with 'reload: .*cannot run here.*; restored' \
-		push "$old/upgrade.target" "build/packages/$new" --machine alpha
+		push upgrade.target "build/packages/$old" --machine beta
+	fails_with 'reload: .*cannot run here.*; restored' \
+		push upgrade.target "build/packages/$new" --machine alpha
 	runs_with alpha +1 23
 	runs_with beta +1 26
 }
@@ -70,7 +64,6 @@ push_to_the_wrong_systems() {
 # change_the_system: gamma gets the other package, although the version is the same.
 change_the_system() {
 	name_system gamma base-testing
-	tag_systems
 	upgrade_systems
 	runs_with gamma +2 26
 	on gamma 'dpkg -r libsodium23'
@@ -83,7 +76,6 @@ systems() {
 	install_testing_base
 	old=$(codename base) new=$(codename base-testing)
 	set_up_systems
-	tag_systems
 	offer_to_systems +1
 	upgrade_systems
 	runs_with alpha +1 23
