@@ -25,14 +25,14 @@ upload_and_check() {
 # push_a_wrong_group: the script fails after it has replaced the rule, which must come back.
 push_a_wrong_group() {
 	as_ann 'cp -r settings typo; sed -i "s/nginx.service/other.service/; s/www-data/typo/" typo/.permit.sh'
-	fails_with 'reload: .*invalid group.*; restored' push settings.target typo/
+	fails_with 'reload: .*invalid group.*; restored' push "$SETTINGS_TARGET" typo/
 }
 
 # remove_the_hook: a deletion removes the file, and the target's removal the hook.
 remove_the_hook() {
 	as_ann 'seedpeer-peer delete file~app.tar.zst'
 	eventually on_all '[ ! -e /srv/app/app.tar.zst ]'
-	push settings.target --remove
+	push "$SETTINGS_TARGET" --remove
 	on_all 'seedpeer-peer print-config >printed; ! grep on-value printed'
 }
 
@@ -43,7 +43,6 @@ arrivals() {
 	set_up_agents
 	open_shop_without_ssh shop17
 	await_agents
-	as_ann "$(ssh_recipe '/^cat >settings.target/,/^END/p')"
 	as_ann "echo first >app.tar.zst; $(arrival_recipe)"
 	eventually on_all "$(has_reloaded_for first)"
 	on shop17 'seedpeer-peer check &>said; ! grep ignored said'

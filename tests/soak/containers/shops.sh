@@ -4,6 +4,8 @@
 # Sourced by scripts/systemd.sh.
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
+SETTINGS_TARGET=/usr/share/seedpeer/settings.target
+
 # remote HEADING [PAGE]: the page's commands, with the time of the loss and our host names.
 remote() { recipe "$1" "${2-remote}" | sed "s/2026-12-20T18:00Z/${loss-}/; s/edge/shop/g"; }
 
@@ -81,7 +83,6 @@ install_shops() {
 }
 
 upgrade_shops() {
-	upgrade_with seedpeer.deb
 	cp "$package" "$WORK/alpha/home/ann/seedpeer.deb"
 	timed 'the upgrade of 7 machines' upgrade_with seedpeer.deb
 	eventually as_ann 'sudo seedpeer-deploy machines | grep -cw applied | grep -x 7'
@@ -107,8 +108,8 @@ change_settings() {
 	timed 'a setting' as_ann "$(remote 'Changing a setting, hook or tag')"
 	as_ann 'seedpeer-peer put banner sale; cp -r settings typo; sed -i "s/^data/dato/" typo/10-all.ini'
 	eventually has_settings shop19
-	fails_with '10-all.ini:4: unknown key .dato.*; restored' push settings.target typo/ --machine shop19
-	push settings.target settings/ --tag role=shop
+	fails_with '10-all.ini:4: unknown key .dato.*; restored' push $SETTINGS_TARGET typo/ --machine shop19
+	push $SETTINGS_TARGET settings/ --tag role=shop
 }
 
 # time_seen READER WRITER: the last time that one till has from another.
@@ -143,8 +144,8 @@ excludes() {
 }
 
 # exclude_twice: gamma is first, so that its seed and its daemon keep the key that shop18 has.
-# seedpeer-refresh is inactive until the first boot with an agent. If the agent's restart of
-# alpha's daemons started it, it would fail whenever the other seeds still have the old key.
+# If the agent's restart of alpha's daemons started an inactive seedpeer-refresh, that unit
+# would fail whenever the other seeds still have the old key.
 exclude_twice() {
 	on alpha 'systemctl stop seedpeer-refresh'
 	excludes gamma "$(remote 'Signing on a laptop' keys | sed s/shop17/gamma/)" beta

@@ -3,9 +3,10 @@ scripts/systemd.sh runs them with systemd."""
 
 import os
 import re
+import shlex
 
 import pytest
-from build_helpers import once
+from build_helpers import ROOT, once
 from deploy_fleet import DEPLOY
 from examples import recipes
 from exclusion import ExclusionSite, next_second
@@ -16,9 +17,32 @@ pytestmark = [once, pytest.mark.slow]
 RECIPES = recipes("remote") | recipes("keys") | recipes("maintenance")
 LOST = ["A lost machine", "Undoing an exclusion", "Signing on a laptop", "A leaked join file",
         "A retired machine", "Changing the network key", "Removing a machine"]
-DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command",
-            "Tagging machines with their system"]
+DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command"]
 NEEDS_SYSTEMD = ["Logging in with ssh", "Reloading a service when a file arrives"]
+
+# Fleets have deployed these two recipes of 0.17.0.
+OLD_STEPS = """path = /etc/seedpeer/config.ini.d
+check = seedpeer-peer check
+reload = systemctl reload 'seedpeer-seed@*'; systemctl restart seedpeer-peer@any
+"""
+OLD_PUSH = ("seedpeer-deploy push settings.target settings/ --sign ~/.ssh/id_ed25519", "")
+OLD_SETTINGS = [
+    ("mkdir -p settings", ""),
+    ("cat settings.target",
+     OLD_STEPS + "prepare = echo $MACHINE | grep -q ^edge || rm $NEW/20-edge.ini\n"),
+    ("cat settings/20-edge.ini", "[peer]\ntags = role=old\n"),
+    OLD_PUSH]
+OLD_TAGGING = [
+    ("mkdir -p settings", ""),
+    ("cat settings/tag-system.sh", r""". /etc/os-release
+rm $NEW/tag-system.sh
+cp /etc/seedpeer/config.ini next.ini; cp -r $NEW next.ini.d
+seedpeer-peer -c next.ini print-config >printed
+others=$(sed -n '/^.peer/,/^$/s/^tags = //p' printed)
+printf '[peer]\ntags = %s\n' "${others:+$others,}system=$VERSION_CODENAME" >$NEW/zz-system.ini
+"""),
+    ("cat settings.target", OLD_STEPS + "prepare = sh -e $NEW/tag-system.sh\n"),
+    OLD_PUSH]
 
 
 class RemoteOperator:
@@ -28,7 +52,7 @@ class RemoteOperator:
         tools, folder = net.directory / "tools", net.directory / names[0]
         tools.mkdir()
         for name, script in {"sudo": 'exec "$@"', "ssh": 'shift; exec "$@"',
-                             "systemctl": "seedpeer-peer to reload",
+                             "systemctl": '[ "$1" = list-units ] || seedpeer-peer to reload',
                              "seedpeer-deploy": f'exec "{DEPLOY}" -c {folder}/config.ini "$@"',
                              "seedpeer-peer": f'exec "{PEER}" -c {folder}/config.ini "$@"'}.items():
             (tools / name).write_text(f"#!/bin/sh\n{script}\n")
@@ -38,22 +62,26 @@ class RemoteOperator:
         self.site.first.set(control__directory=folder / "run")
         self.site.boot()
         self.places = {"~/.ssh/id_ed25519": self.site.key, "/etc/seedpeer": folder,
-                       "/var/lib/seedpeer": folder, "/var/lib": self.site.root}
+                       "/var/lib/seedpeer": folder, "/var/lib": self.site.root,
+                       "/usr/share/seedpeer": tools}
+        target = (ROOT / "packaging/deploy/settings.target").read_text()
+        (tools / "settings.target").write_text(re.sub("/(etc|run)/seedpeer", str(folder), target))
 
     def type(self, command, status=0):
         done = self.net.run("bash", "-eo", "pipefail", "-c", f"cd work; {command}", timeout=90)
         assert status in (None, done.returncode), (command, done.stdout, done.stderr)
         return done.stdout.decode()
 
-    def follow(self, heading, changes=(), status=0):
-        """Runs a recipe with these replacements, and returns its last output."""
+    def follow(self, recipe, changes=(), status=0):
+        """Runs a heading's recipe or a list of steps with these replacements,
+        and returns its last output."""
         def here(text):
             words = {**self.places, **dict(changes)}
             return re.sub("|".join(map(re.escape, words)), lambda m: str(words[m[0]]), text)
 
-        for command, shown in RECIPES[heading]:
+        for command, shown in RECIPES[recipe] if isinstance(recipe, str) else recipe:
             if re.fullmatch(r"cat \S+", command):
-                (self.site.work / command.split()[1]).write_text(here(shown))
+                (self.site.work / shlex.split(command)[1]).write_text(here(shown))
             else:
                 printed = self.type(here(command), status)
         return printed
@@ -91,23 +119,21 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
 
 
 def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
-    seeds, settings, command, tagging = DEPLOYED
+    seeds, settings, command = DEPLOYED
     ann = RemoteOperator(net, monkeypatch, "edge18")
     edge = ann.site.first
     before = edge.file("config.ini")
+    ann.follow(OLD_SETTINGS)
+    assert "\ntags = role=old\n" in ann.type("seedpeer-peer print-config")
     ann.follow(settings)
     assert "\ntags = role=edge\n" in ann.type("seedpeer-peer print-config")
     ann.type("cp -r settings typo; sed -i s/^data/dato/ typo/10-all.ini")
     assert re.search("10-all.ini:4: unknown key .dato.*; restored",
-                     ann.type("seedpeer-deploy push settings.target typo/ --sign ann", 1))
+                     ann.follow(RECIPES[settings][-1:], {" settings/": " typo/"}, 1))
     ann.follow(settings)
     assert edge.file("config.ini") == before
     ann.type("seedpeer-peer put banner sale --applied")
     assert edge.file("banner") == "sale"
-    for system in "bookworm", "forky":
-        (net.directory / "os-release").write_text(f"VERSION_CODENAME={system}\n")
-        ann.follow(tagging, {"/etc/os-release": net.directory / "os-release"})
-        assert f"\ntags = role=edge,system={system}\n" in ann.type("seedpeer-peer print-config")
 
     addresses = {name: f"{net.host}:{free_port(net.host)}" for name in ("beta", "gamma", "delta")}
     names = {"alpha": net.seeds[0], **addresses}
@@ -120,7 +146,7 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
     assert "Mounted on" in ann.follow(command)
 
 
-def test_tagging_keeps_the_own_tags_of_a_machine_and_causes_no_warning(net, monkeypatch):
+def test_the_old_tagging_keeps_the_own_tags_of_a_machine_without_a_warning(net, monkeypatch):
     ann = RemoteOperator(net, monkeypatch, "edge18")
     edge, release = ann.site.first, net.directory / "os-release"
     release.write_text("VERSION_CODENAME=forky\n")
@@ -130,7 +156,7 @@ def test_tagging_keeps_the_own_tags_of_a_machine_and_causes_no_warning(net, monk
                                 ('tags = "a=b,c=d" # why\n[queries]\ntags = ls', "a=b,c=d,", 0),
                                 ("tags = system=till", "a=b,c=d,", 1)):
         edge.write("config.ini", f"{untagged}\n[peer]\n{lines}\n")
-        ann.follow(DEPLOYED[-1], {"/etc/os-release": release,
-                                  "seedpeer-deploy push": "! " * status + "seedpeer-deploy push"})
+        ann.follow(OLD_TAGGING, {"/etc/os-release": release,
+                                 "seedpeer-deploy push": "! " * status + "seedpeer-deploy push"})
         assert f"\ntags = {kept}system=forky\n" in ann.type("seedpeer-peer print-config")
         assert ann.type("seedpeer-peer print-config 2>&1 >/dev/null") == ""
