@@ -12,6 +12,7 @@
 #   router       a machine behind NAT joins, takes part in rollouts, and reboots
 #   lifeline     releases that would cut that machine off are restored
 #   reboots      releases that reboot: good ones, a wrong key, a broken and an older agent
+#   boots        a broken first upgrade, settings, boots before the router, dpkg in a shell
 #   shops        without a login: upgrade, settings, two exclusions and a new seed
 #   edges        invited shops post, install and answer, but change nothing; one is excluded
 #   conversion   a fleet of 0.17.0 upgrades itself and converts its shops, while one is off
@@ -48,6 +49,7 @@ PATH=$PATH:/usr/sbin:/sbin
 umask 022
 . tests/soak/containers/arrivals.sh
 . tests/soak/containers/boards.sh
+. tests/soak/containers/boots.sh
 . tests/soak/containers/commands.sh
 . tests/soak/containers/containers.sh
 . tests/soak/containers/conversion.sh
@@ -866,7 +868,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|shops|edges|conversion|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|boots|shops|edges|conversion|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
