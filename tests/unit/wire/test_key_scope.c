@@ -59,6 +59,7 @@ TEST(a_key_of_another_shape_is_common)
 		"price.17",
 		"seedpeer.deploy.17",
 		"seedpeer.deploy.release.app.17",
+		"seedpeer.deploy.sources.17",
 		"seedpeer.deploy.question.0123456789ab.17",
 		"file~seedpeer.deploy.content.app.17",
 		"file~seedpeer.deploy.agent.17",
