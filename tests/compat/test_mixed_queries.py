@@ -5,9 +5,9 @@ import sys
 import tempfile
 
 import pytest
-from machine_helpers import gather, machine, ping, switch_off, verdicts
+from machine_helpers import gather, machine, ping, rows, switch_off, verdicts
 from net import PEER, wait_until
-from releases import NEW, OLD, peer_of
+from releases import LATEST, NEW, OLD, peer_of
 from rollout_helpers import Command, fleet, with_hook
 from services import ListedService, end_stream, open_stream
 from ttl_helpers import HOUR_MS, read, send
@@ -60,6 +60,35 @@ def test_a_stopped_office_is_absent_for_a_seed_of_the_other_version(net, release
     wait_until(lambda: office.listen not in net.known())
     assert evaluate(till, releases, NEW, "peer.query('ping', machine='office').summary") == \
         "0 of 1 member succeeded; absent: office"
+
+
+@BOTH_WAYS
+def test_both_versions_list_each_other_and_an_old_seed_gives_no_time(net, releases, one, other):
+    def table(version):
+        done = net.run(*office.prefix, releases.program(version, "peer"), "members", "--all",
+                       "--json")
+        return {row["name"]: row for row in rows(done)}
+
+    net.set_up(1, seed__state_dir="seeds")
+    seed = releases.seed(one, 0)
+    office = start(net, releases, other, "office")
+    shops = [start(net, releases, version, name, peer__tags=tags) for version, name, tags in (
+        (NEW, "plain", ""), (NEW, "tagged", "role=shop"), (OLD, "old", "role=shop"))]
+    office.wait_status(machines=4)
+    live = table(NEW)
+    assert live["old"]["version"] == LATEST != live["plain"]["version"]
+    switch_off(net, *shops)
+    for version in OLD, NEW:
+        assert {name: (row["tags"], row.get("absent")) for name, row in table(version).items()} == {
+            name: (row["tags"], name != "office" or None) for name, row in live.items()}
+    absent = table(NEW)
+    assert absent["plain"]["version"] == live["plain"]["version"] and "version" not in absent["old"]
+    assert ["heard_ms" in absent[name] for name in ("plain", "old")] == [one == NEW] * 2
+    assert seed.ends() == 0
+    net.start = releases.start
+    releases.seed(other, 0)
+    assert not list(net.directory.glob("seeds/*/*.bad"))
+    wait_until(lambda: net.known() == {office.listen})
 
 
 @BOTH_WAYS

@@ -68,6 +68,7 @@ SAMPLES = [
     f'{{"type":"Register","address":{ADDRESS},"incarnation":7,"lease":{ID}}}',
     '{"type":"Get Peer List","want":3}',
     '{"type":"Get Peer List","relays":true}',
+    '{"type":"Get Peer List","after":0,"heard":true}',
     f'{{"type":"Register","address":{ADDRESS},"incarnation":7,"relays":true}}',
     '{"type":"Peer List","count":1,"peers":["[febf:1:2:3::]:5"],"relays":true}',
     f'{{"type":"Peer Request","address":{ADDRESS},"incarnation":7,"neighbors":1,"listed":true}}',

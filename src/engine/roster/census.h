@@ -5,8 +5,9 @@
  * answers under watch.mu. snapshot.c runs such a watch until it has one list.
  * census.c compares that list with the known machines. Depending on the depth,
  * a pool of threads then probes the missing machines, and follows the members'
- * links to find others. selection.c applies --tag and --machine, and
- * reserved_names.c checks a member's right to its name.
+ * links to find others. last_heard.c asks since when the absent ones are
+ * silent. selection.c applies --tag and --machine, and reserved_names.c checks
+ * a member's right to its name.
  *
  * A probe that is cut short is no verdict. Its machine is listed as if the
  * probe had failed, but marked `unverified`, so that a round dials it.
@@ -28,7 +29,8 @@ enum census_depth {
 	 * works without any seed. */
 	CENSUS_SEARCH,
 	/* Also probe the listed machines, in case only a pipeline runs under
-	 * the name and the daemon is down. */
+	 * the name and the daemon is down. Only this level, which is that of
+	 * `members --all`, reports versions and last contacts. */
 	CENSUS_VERIFY,
 	/* Verify a single machine, without following links. Its probe gets the
 	 * full dial timeout, unless the seeds are certain that it is absent. */

@@ -41,6 +41,9 @@ enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
  * without a `changed` callback waits only briefly for slow seeds once enough
  * others have answered. */
 enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
+/* Returns until when to wait for the other seeds, now that enough have answered
+ * a question that was sent at `started_ms`. */
+int64_t watch_straggler_deadline(int64_t started_ms);
 /* Returns a static text that says why the member list may be incomplete, or
  * NULL. */
 const char *watch_incomplete_reason(struct watch *w);

@@ -264,6 +264,7 @@ static int show_members(void *ctx, const struct prompt_request *q,
 	if (!is_same_word("all", word.text, word.bytes))
 		return report_members(ctx, q, b);
 	r = machines_census(&p->run.member, CENSUS_VERIFY, &list);
+	list.for_terminal = q->terminal;
 	if (r.status == VALUE_OK)
 		return report_list(&list, q->json, b);
 	buf_fmt(b, "cannot list the known machines: %s\n", r.reason);

@@ -66,6 +66,7 @@ static int serve_members(const struct inspection *q, bool all)
 	buf_free(&machines);
 	if (e != ERR_OK)
 		return report_result(q, e);
+	list.for_terminal = strcmp(q->parts[FORMAT], "terminal") == 0;
 	wanted.names = names != nullptr ? names : "";
 	status =
 		members_print(&list, wanted, all, q->json, q->lines, q->notice);

@@ -67,6 +67,21 @@ def test_the_lists_mark_edges(fleet):
     assert refusals(fleet) == [0, 0]
 
 
+def test_an_edge_knows_the_version_and_last_contact_of_another_without_dialing_it(fleet):
+    def shop2_as_shop1_sees_it():
+        return next(row for row in shop1.ask("members", "--all") if row["name"] == "shop2")
+
+    alpha, (shop1, shop2) = fleet.servers[0], fleet.edges
+    version, = {row["version"] for row in alpha.ask("members", "--all")}
+    row = shop2_as_shop1_sees_it()
+    assert row["version"] == version and not {"absent", "heard_ms"} & row.keys()
+    shop2.down()
+    wait_until(lambda: len(alpha.ask("members")) == 2)
+    absent = shop2_as_shop1_sees_it()
+    assert absent["version"] == version and absent["heard_ms"] >= row["since_ms"]
+    assert refusals(fleet) == [0, 0]
+
+
 @pytest.mark.sanitize
 def test_an_edge_asks_only_the_full_members_and_itself(fleet):
     shop1, shop2 = fleet.edges

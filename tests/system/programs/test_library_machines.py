@@ -35,7 +35,8 @@ def test_a_client_without_the_key_sees_absent_machines(net):
                       env={"PYTHONPATH": str(BIN / "lib")})
     program.wait(60)
     own, machines = json.loads(program.lines()[0])
-    assert machines == a.ask("members", "--all") and own == machines[:1]
+    assert machines == a.ask("members", "--all")
+    assert machines[0].pop("version") and own == machines[:1]
     assert [(m["name"], m["tags"], m.get("absent")) for m in machines] == [
         ("a", {}, None), ("b", {"role": "web"}, True)]
 

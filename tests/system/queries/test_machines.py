@@ -7,6 +7,7 @@ import signal
 import socket
 from functools import partial
 from pathlib import Path
+from unittest.mock import ANY
 
 import client
 import pytest
@@ -45,8 +46,9 @@ def test_an_absent_machine_is_named_and_counts_only_with_all(net):
             assert done.returncode == 0 and names_c(done)
         else:
             assert run_into_deadline(partial(a.run, *command, "--all"), names_c).returncode == 1
-    assert b.ask("--members", "--all")[-1] == {"name": "c", "address": c.listen, "since_ms": None,
-                                               "tags": {"role": "db"}, "absent": True}
+    assert b.ask("--members", "--all")[-1] == {
+        "name": "c", "address": c.listen, "since_ms": None, "tags": {"role": "db"},
+        "version": ANY, "heard_ms": ANY, "absent": True}
     assert ping(a, "--all", "--tag", "role=web") == (0, ["a ok"])
     assert ping(a, "--all", "--tag", "role=db") == (1, ["c absent"])
     assert b"absent" not in a.run("--query", "ping", "--tag", "role=web").stderr
@@ -197,13 +199,15 @@ def test_http_shows_absent_machines(net):
     switch_off(net, b)
     listed = a.ask("--members", "--all")
     assert [row.get("absent") for row in listed] == [None, True]
-    for query, members in ("", listed[:1]), ("?all=no", listed[:1]), ("?all=yes", listed):
+    assert {"version", "heard_ms"} <= listed[1].keys()
+    plain = [{k: v for k, v in row.items() if k not in ("version", "heard_ms")} for row in listed]
+    for query, members in ("", plain[:1]), ("?all=no", plain[:1]), ("?all=yes", listed):
         answer = 200, {"members": members, "incomplete": False}  # unless the seed is slow
         wait_until(lambda: a.call("GET", "/v1/members" + query) == answer, what=answer)
     assert a.call("GET", "/v1/members?all=maybe")[0] == 400
     wait_until(lambda: re.findall(r"(?m)^\w+_machines(\w*) (\d+)$", get("/metrics")) ==
                [("", "2"), ("_absent", "1")], 20)
-    assert wait_until(lambda: json.loads(get("/map")).get("absent")) == listed[1:]
+    assert wait_until(lambda: json.loads(get("/map")).get("absent")) == plain[1:]
     assert a.status()["machines_absent"] == 1
 
 

@@ -154,6 +154,13 @@ TEST(an_edge_makes_a_seed_neither_forget_nor_dial)
 			    .get_peer_list.test_seed = server_run().addr));
 }
 
+TEST(an_edge_may_ask_a_seed_for_the_last_contacts)
+{
+	assert_true(
+		PASSES(EDGE_AT_SEED, MSG_GET_PEER_LIST,
+		       .get_peer_list = { .has_after = true, .heard = true }));
+}
+
 TEST(an_edge_calls_and_reports_only_full_members_and_itself)
 {
 	struct {

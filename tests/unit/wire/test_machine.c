@@ -44,6 +44,28 @@ TEST(reads_the_address_and_tags_and_ignores_later_fields)
 	buf_free(&b);
 }
 
+TEST(the_third_word_is_the_version_if_it_can_be_one)
+{
+	static const struct {
+		const char *data, *version;
+	} rows[] = { { "10.0.0.1:1 k=v 0.18.0", "0.18.0" },
+		     { "10.0.0.1:1  0.19.1 more", "0.19.1" },
+		     { "10.0.0.1:1 k=v", "" },
+		     { "10.0.0.1:1", "" },
+		     { "10.0.0.1:1 k=v \033[2J", "" },
+		     { "10.0.0.1:1 k=v 01234567890123456789012345678901",
+		       "" } };
+
+	EACH_ROW (i, rows) {
+		SCOPED_BUF b = {};
+		struct member_record m;
+
+		add(&b, "$a", rows[i].data);
+		assert_true(machine_find(bytes_of(&b), "a", &m));
+		assert_string_equal(m.version, rows[i].version);
+	}
+}
+
 TEST(skips_values_deletions_and_unreadable_data)
 {
 	static const char *const texts[] = { "",
@@ -76,6 +98,7 @@ TEST(keeps_the_longest_name_address_and_tags)
 {
 	const char *text = "[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535";
 	struct buf b = { 0 };
+	struct member_record m;
 	struct about about;
 	struct addr address;
 	struct bytes rest;
@@ -88,6 +111,8 @@ TEST(keeps_the_longest_name_address_and_tags)
 	    machine_data(&address, about.tags).s);
 	rest = bytes_of(&b);
 	assert_true(records_are_valid(rest));
+	assert_true(machine_find(rest, about.name, &m));
+	assert_string_equal(m.version, SEEDPEER_VERSION);
 	expect_next(&rest, text, about.name, about.tags);
 	buf_free(&b);
 }

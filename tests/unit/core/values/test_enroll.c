@@ -79,7 +79,7 @@ ENROLL_TEST(writes_once_and_not_again_after_a_restart)
 	assert_false(writes(&d));
 	d = daemon_at(1, STARTED + 100);
 	assert_false(writes(&d));
-	expect(STARTED, "10.0.0.1:4000 role=a");
+	expect(STARTED, "10.0.0.1:4000 role=a " SEEDPEER_VERSION);
 	assert_int_equal(table.written, 0); /* nobody waits for it */
 }
 
@@ -89,7 +89,7 @@ ENROLL_TEST(writes_at_a_start_with_other_tags)
 	d = daemon_at(1, STARTED + 100);
 	strcpy(d.config.about.tags, "role=b");
 	assert_true(writes(&d));
-	expect(STARTED + 100, "10.0.0.1:4000 role=b");
+	expect(STARTED + 100, "10.0.0.1:4000 role=b " SEEDPEER_VERSION);
 }
 
 ENROLL_TEST(writes_after_each_change_of_its_address)
@@ -97,10 +97,10 @@ ENROLL_TEST(writes_after_each_change_of_its_address)
 	assert_true(writes(&d));
 	d.self.addr.port++;
 	assert_true(writes(&d));
-	expect(STARTED + 1, "10.0.0.1:4001 role=a");
+	expect(STARTED + 1, "10.0.0.1:4001 role=a " SEEDPEER_VERSION);
 	d.self.addr.port--;
 	assert_true(writes(&d));
-	expect(STARTED + 2, "10.0.0.1:4000 role=a");
+	expect(STARTED + 2, "10.0.0.1:4000 role=a " SEEDPEER_VERSION);
 }
 
 ENROLL_TEST(clones_do_not_overwrite_each_other)
@@ -111,7 +111,7 @@ ENROLL_TEST(clones_do_not_overwrite_each_other)
 	assert_true(writes(&clone));
 	assert_false(writes(&d));
 	assert_false(writes(&clone));
-	expect(STARTED + 100, "10.0.0.2:4000 role=a");
+	expect(STARTED + 100, "10.0.0.2:4000 role=a " SEEDPEER_VERSION);
 	receive(9000, DELETED);
 	assert_true(writes(&d));
 	assert_false(writes(&clone));
@@ -125,7 +125,7 @@ ENROLL_TEST(writes_again_after_each_deletion)
 		receive(version, DELETED);
 		assert_int_equal(table.machines, 0);
 		assert_true(writes(&d));
-		expect(version + 1, "10.0.0.1:4000 role=a");
+		expect(version + 1, "10.0.0.1:4000 role=a " SEEDPEER_VERSION);
 		assert_int_equal(table.machines, 1);
 	}
 }
@@ -154,14 +154,14 @@ ENROLL_TEST(replaces_its_record_although_its_clock_is_behind)
 {
 	receive(STARTED + 86400000, 5);
 	assert_true(writes(&d));
-	expect(STARTED + 86400001, "10.0.0.1:4000 role=a");
+	expect(STARTED + 86400001, "10.0.0.1:4000 role=a " SEEDPEER_VERSION);
 }
 
 ENROLL_TEST(writes_no_version_that_neighbors_would_reject)
 {
 	receive(SEQ_MAX - 1, DELETED);
 	assert_true(writes(&d));
-	expect(SEQ_MAX, "10.0.0.1:4000 role=a");
+	expect(SEQ_MAX, "10.0.0.1:4000 role=a " SEEDPEER_VERSION);
 	table_free(&table);
 	table = (struct value_table){ 0 };
 	receive(SEQ_MAX, DELETED);
@@ -193,7 +193,7 @@ ENROLL_TEST(tries_again_after_a_failed_allocation)
 			return;
 		}
 		assert_true(written || writes(&d));
-		expect(STARTED, "10.0.0.1:4000 role=a");
+		expect(STARTED, "10.0.0.1:4000 role=a " SEEDPEER_VERSION);
 		table_free(&table);
 		table = (struct value_table){ 0 };
 	}

@@ -1,0 +1,101 @@
+"""`members --all` shows each machine's version, and since when an absent one is silent."""
+
+import contextlib
+import re
+import time
+
+import client
+import pytest
+from machine_helpers import gather, machine, switch_off
+from net import PEER, Terminal, wait_until
+
+
+def version(net):
+    return re.search(r"\d+\.\d+\.\d+", net.run(PEER, "--version").stdout.decode())[0]
+
+
+def now_ms():
+    return int(time.time() * 1000)
+
+
+def heard(seed):
+    page = client.request(seed.address, "Get Peer List", after=0, heard=True)
+    assert page["heard"]
+    return {name: time_ms for _, time_ms, _, name in page["members"]}
+
+
+def shown_time(host):
+    """Returns heard_ms of the last absent machine."""
+    row = host.ask("members", "--all")[-1]
+    assert row["absent"]
+    return row.get("heard_ms")
+
+
+def test_a_terminal_and_json_show_versions_and_the_last_contact(net):
+    seed, = net.start_seeds(1)
+    began_ms, release = now_ms(), version(net)
+    a, b = gather(net, machine(net, "a"), machine(net, "b", peer__tags="role=shop"))
+    switch_off(net, b)
+    time_ms = heard(seed)["b"]
+    assert began_ms <= time_ms <= now_ms()
+    rows = a.ask("members", "--all")
+    assert [(row["version"], row.get("heard_ms")) for row in rows] == [(release, None),
+                                                                       (release, time_ms)]
+    assert a.ask("to", "members", "all") == rows
+    assert "version" not in a.ask("members")[0]
+    minute = time.strftime("%Y-%m-%dT%H:%MZ", time.gmtime(time_ms // 1000))
+    for command in ["members", "--all"], ["to", "members", "all"]:
+        piped = a.run(*command).stdout.decode().splitlines()
+        assert [line.split()[3:] for line in piped] == [["-"], ["role=shop"]]
+        with contextlib.closing(Terminal(net, [*a.prefix, PEER, *command], "table")) as screen:
+            screen.wait(rf"^a .*Z  -          {re.escape(release)}\n"
+                        rf"b .* absent +role=shop  {re.escape(release)}  last heard {minute}$")
+            assert screen.process.wait() == 0
+
+
+def test_the_time_is_the_latest_of_the_seeds_and_needs_half_of_them(net):
+    seeds = net.start_seeds(3)
+    a, b = gather(net, machine(net, "a"), machine(net, "b"))
+    switch_off(net, b)
+    for seed in seeds[0], seeds[2], seeds[1]:
+        later = net.fake()
+        later.register(seed.address, about="b", machine=True)
+        client.request(seed.address, "Death", reason="left", lease=later.leases[seed.address],
+                       **later.who)
+        later.stop()
+    wait_until(lambda: net.known() == {a.listen})
+    latest = heard(seeds[1])["b"]
+    seeds[0].kill()
+    wait_until(lambda: shown_time(a) == latest)
+    seeds[2].kill()
+    assert shown_time(a) is None
+
+
+@pytest.mark.sanitize
+def test_a_seed_saves_the_times_but_not_at_each_renewal(net):
+    def renew():
+        before = heard(seed)["shop"]
+        wait_until(lambda: shop.register(seed.address, **as_machine)
+                   and heard(seed)["shop"] > before)
+        return heard(seed)["shop"]
+
+    def wait_saved(text):
+        wait_until(lambda: path.exists() and text in path.read_text())
+
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    path = net.directory / "state/seed-node1/heard"
+    shop, as_machine = net.fake(), {"about": "shop role=shop", "machine": True}
+    shop.register(seed.address, **as_machine)
+    wait_saved(f" {heard(seed)['shop']} shop\n")
+    time_ms = renew()
+    net.fake().register(seed.address, about="pipeline")  # It changes the list.
+    wait_saved(f" {time_ms} shop\n")
+    last_ms = renew()
+    assert f" {time_ms} shop\n" in path.read_text()
+    assert seed.ends() == 0
+    shop.stop()
+    seed = net.seed(0)
+    assert heard(seed) == {"shop": last_ms}
+    client.request(seed.address, "Get Peer List", after=0, forget="shop")
+    assert heard(seed) == {}
+    wait_until(lambda: "shop" not in path.read_text())
