@@ -231,6 +231,8 @@ TEST(a_split_window_is_open_while_half_of_its_smaller_batch_fits)
 /* A line with a deep buffer, on a virtual clock. */
 struct thin_line {
 	int64_t bytes_per_ms, rtt_ms;
+	/* A delay beyond rtt_ms, which TCP reports as queueing. */
+	int64_t extra_ms;
 	int64_t now_ms, free_ms; /* it has sent everything at free_ms */
 	int64_t busy_ms, longest_queue_ms;
 	int64_t sent_ms[POST_FLIGHTS_MAX]; /* when each flight has left it */
@@ -258,9 +260,9 @@ static void send_backlog_until(struct thin_line *l, struct post_window *w,
 
 		while (w->count == 0 || post_window_is_open(w))
 			send_over_line(l, w);
-		sent_ms = l->sent_ms[w->oldest];
+		sent_ms = l->sent_ms[w->oldest] + l->extra_ms;
 		f = post_window_take_oldest(w);
-		l->now_ms = sent_ms + l->rtt_ms;
+		l->now_ms = MAX(l->now_ms, sent_ms + l->rtt_ms);
 		post_window_adapt(w, f.unanswered,
 				  (struct post_trip){ l->now_ms - f.began_ms,
 						      l->rtt_ms,
@@ -287,5 +289,64 @@ TEST(a_backlog_keeps_a_thin_line_busy_and_its_queue_short)
 		send_backlog_until(&l, &w, 130000);
 		assert_compare(l.busy_ms, >, 90000);
 		assert_compare(l.longest_queue_ms, <, 600);
+	}
+}
+
+/* --- a route that grows longer --- */
+
+/* Returns the percentage of 10 s in which the backlog keeps the line busy. */
+static int64_t busy_percent(struct thin_line *l, struct post_window *w)
+{
+	l->busy_ms = l->longest_queue_ms = 0;
+	send_backlog_until(l, w, l->now_ms + 10000);
+	return l->busy_ms / 100;
+}
+
+TEST(a_backlog_fills_a_route_that_has_grown_and_shrunk_again)
+{
+	static const int64_t rows[] = { 250, 500, 5000 };
+
+	EACH_ROW (i, rows) {
+		struct post_window w = { .limit = POST_WINDOW_FIRST };
+		struct thin_line l = { .bytes_per_ms = rows[i], .rtt_ms = 10 };
+
+		send_backlog_until(&l, &w, 5000);
+		l.extra_ms = 590;
+		send_backlog_until(&l, &w, 35000);
+		assert_compare(busy_percent(&l, &w), >, 80);
+		assert_compare(l.longest_queue_ms, <, 600);
+		l.extra_ms = 0;
+		send_backlog_until(&l, &w, l.now_ms + 5000);
+		assert_compare(busy_percent(&l, &w), >, 80);
+		assert_compare(l.longest_queue_ms, <, 600);
+	}
+}
+
+TEST(a_queue_on_the_line_is_not_taken_for_a_longer_route)
+{
+	static const struct {
+		const char *name;
+		int64_t bytes_per_ms, extra_ms, for_ms;
+		bool has_rival;
+	} rows[] = {
+		{ "its own, on a thin line", 8, 0, 300000, false },
+		{ "its own, on a fast line", 500, 0, 300000, false },
+		{ "beside an upload on a thin line", 32, 590, 300000, false },
+		{ "longer than any route", 5000, 1500, 300000, false },
+		{ "of a rival", 5000, 590, 300000, true },
+		{ "that does not last", 5000, 590, 9000, false },
+	};
+
+	EACH_NAMED_ROW (i, rows) {
+		struct post_window w = { .limit = POST_WINDOW_FIRST,
+					 .has_rival = rows[i].has_rival };
+		struct thin_line l = { .bytes_per_ms = rows[i].bytes_per_ms,
+				       .rtt_ms = 10,
+				       .extra_ms = rows[i].extra_ms };
+
+		while (l.now_ms < rows[i].for_ms) {
+			send_backlog_until(&l, &w, l.now_ms + 1);
+			assert_int_equal(w.detour_ms, 0);
+		}
 	}
 }
