@@ -79,6 +79,7 @@ SAMPLES = [
     '{"type":"Relay Reply","verdict":"ringing","rtt_ms":20}',
     '{"type":"Liveliness","nonce":1,"files":true}',
     '{"type":"Get File","file":"5 ab","wait":true,"probe":true}',
+    '{"type":"Get File","file":"5 ab","number":1,"data":"AQ=="}',
     '{"type":"File","state":"fetching","held":5,"received":7,"pieces":"AQ=="}',
     '{"type":"Get Part","offset":8589934592,"length":262144,"list":true}',
     '{"type":"Part","length":1}',
@@ -235,7 +236,7 @@ PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key",
          **dict.fromkeys(["Have", "Get Ids", "Cells"], ("sums",)),
          **dict.fromkeys(["Ids End", "Get Cells", "Equal Cells"], ("equal",)),
          **dict.fromkeys(["Values", "Offer"], ("records",)),
-         "Get File": ("file", "base", "summary"), "File": ("pieces",)}
+         "Get File": ("file", "base", "summary", "data"), "File": ("pieces",)}
 DEFAULTS = {"want": 32.0, "urgent": False, "redirect": []}
 
 
