@@ -245,6 +245,11 @@ bool edge_gate_has_row(enum message_type type)
 	return ROWS[type].exists;
 }
 
+bool edge_gate_has_rule(enum message_type type, enum edge_place place)
+{
+	return ROWS[type].at[place] != nullptr;
+}
+
 /* Such a member would take the edge's tunnel, or its place in the list. */
 static bool claims_edge_address(const struct message *m)
 {

@@ -33,6 +33,8 @@ const char *edge_gate_frame(const struct edge_bond *b, enum edge_place place,
 			    struct message *m);
 /* Returns whether the table has a row for this type, even an empty one. */
 bool edge_gate_has_row(enum message_type type);
+/* Returns whether an edge's frame of this type can count at that place. */
+bool edge_gate_has_rule(enum message_type type, enum edge_place place);
 
 /* Judges an edge's Query; `offered` is [security] edge_queries. Returns NULL if
  * the query may run, and otherwise a static text for the edge's user. A batch
