@@ -1,6 +1,7 @@
 """An honest edge gets its work done within the limits on its connections."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from edge_fleet import EdgeFleet
@@ -17,13 +18,17 @@ def test_more_queues_than_connections_take_turns(net):
     shop = fleet.edge()
     fleet.settle()
     posted = []
+
+    def post(name):
+        status, answer = shop.call("POST", f"/v1/posts?name={name}&machine=alpha", name.encode())
+        assert status == 200, answer
+        return name
+
     # On a busy machine, the first calls of a round can end before its last ones begin.
     while alpha.status()["rejected"]["edge_limit"] == 0:
-        for name in [*names, names[0]]:
-            status, answer = shop.call("POST", f"/v1/posts?name={name}&machine=alpha",
-                                       name.encode())
-            assert status == 200, answer
-            posted.append(name)
+        with ThreadPoolExecutor(len(names)) as pool:  # a new queue takes many syncs
+            posted += pool.map(post, names)
+        posted += map(post, names)  # also on the calls that were closed
         wait_until(lambda: sales.exists() and sales.read_text().count("\n") == len(posted))
     posts = map(json.loads, sales.read_text().splitlines())
     assert sorted(post["data"] for post in posts) == sorted(posted)
