@@ -148,6 +148,13 @@ bool edge_may_read_key(const struct edge_id *edge, struct plain_text key)
 	return edge_id_equal(&machine, edge);
 }
 
+bool key_is_private_to_another(const char *key, const char *name)
+{
+	struct edge_id id = edge_id_of(name, strlen(name));
+
+	return !edge_may_read_key(&id, (struct plain_text){ key, strlen(key) });
+}
+
 bool edge_may_write_key(const struct edge_id *edge, struct plain_text key)
 {
 	struct key_scope scope = key_scope_of(key);

@@ -68,6 +68,8 @@ struct key_scope key_scope_of(struct plain_text key);
 bool key_is_private(struct plain_text key);
 /* Returns whether the key is private to no machine, or to this edge. */
 bool edge_may_read_key(const struct edge_id *edge, struct plain_text key);
+/* Returns whether the key is private to a machine with another name. */
+bool key_is_private_to_another(const char *key, const char *name);
 /* Returns whether the key is that of the edge's machine record, or one of its
  * agent's. */
 bool edge_may_write_key(const struct edge_id *edge, struct plain_text key);

@@ -148,7 +148,8 @@ def test_an_old_agent_stays_a_full_member_and_drafts_no_notice_beside_an_edge(ne
     alpha, old, shop = site.hosts
     old.deploy_program = str(released / "bin/deploy")
     site.boot()
-    done = site.rekey("--edge", "--machine", "old", "--machine", "shop")
+    site.assert_refused("old may be a server", "rekey", "--edge", "--machine", "shop")
+    done = site.rekey("--edge", "--machine", "old", "--machine", "shop", "--force")
     done.expect("1 applied applied applied")
     assert "old stays a full member, because it has an agent of an older release" in done.stderr
     assert old.key() == alpha.key() and " edge shop " in shop.key()

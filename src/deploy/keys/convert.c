@@ -2,6 +2,7 @@
 
 #include "deploy/pure/roles.h"
 #include "io/os/clock.h"
+#include "wire/key_scope.h"
 
 #include <strings.h>
 
@@ -17,10 +18,53 @@ static bool is_seed_host(const struct config *c, const char *name)
 	return false;
 }
 
+static bool is_listed(struct buf *names, const char *name)
+{
+	return text_list_contains(buf_said(names), ' ', name, strlen(name));
+}
+
+static void add_name(struct buf *names, const char *name)
+{
+	if (!is_listed(names, name))
+		buf_fmt(names, "%s ", name);
+}
+
+/* Lists the writer of a key that is private to another machine. A new edge
+ * keeps such a write in values.dropped, where a thief would find it. */
+static void note_private_writer(void *writers, const struct seedpeer_value *v)
+{
+	if (key_is_private_to_another(v->key, v->writer))
+		add_name(writers, v->writer);
+}
+
+/* An older server takes no edge, so the edges would be cut off whenever the
+ * other servers fail. An older agent does not report whether a seed runs. */
+static bool check_servers(const struct inquiry *q)
+{
+	struct key_survey s = inquiry_survey(q);
+	struct machine_report r;
+
+	for (size_t i = 0; i < s.member_count; i++) {
+		const struct machine *m = &s.members[i];
+		const char *name = m->about.name;
+
+		if (!m->absent && survey_read_report(&s, name, &r) &&
+		    !r.knows_edges &&
+		    (!addr_is_relayed(&m->address) ||
+		     is_seed_host(&q->store.config, name)))
+			return FAIL("%s may be a server, and runs an older "
+				    "release, which refuses edges; upgrade it "
+				    "first, or add --force",
+				    name);
+	}
+	return true;
+}
+
 /* An absent machine may have queued messages and writes, which it can deliver
  * only as a full member. */
 static const char *find_obstacle(const struct inquiry *q,
-				 const struct machine *m, bool force)
+				 const struct machine *m,
+				 struct buf *private_writers, bool force)
 {
 	struct key_survey s = inquiry_survey(q);
 	const char *name = m->about.name;
@@ -37,6 +81,10 @@ static const char *find_obstacle(const struct inquiry *q,
 		return "has no working agent";
 	if (m->absent && !force)
 		return "is absent; repeat this when it is back, or add --force";
+	if (is_listed(private_writers, name) && !force)
+		return "has written private keys of other machines, and would "
+		       "keep a copy; write or delete those here, or add "
+		       "--force";
 	return nullptr;
 }
 
@@ -45,16 +93,20 @@ bool convert_choose(const struct inquiry *q, const struct arguments *a,
 {
 	struct fleet chosen = { .count = q->fleet.count };
 	size_t bytes = chosen.count * sizeof *chosen.machines;
+	SCOPED_BUF writers = {};
 	bool ok;
 
 	/* The draft needs all machines, and fleet_select drops the others. */
 	chosen.machines =
 		memcpy(allocated(malloc(bytes + 1)), q->fleet.machines, bytes);
-	ok = fleet_select(&chosen, a, "");
+	ok = fleet_select(&chosen, a, "") && (a->force || check_servers(q)) &&
+	     network_ok(seedpeer_list(q->fleet.peer,
+				      EDGE_SPACE "> file~" EDGE_SPACE ">",
+				      note_private_writer, &writers));
 	for (size_t i = 0; ok && i < chosen.count; i++) {
 		const struct machine *m = &chosen.machines[i];
 		const char *name = m->about.name;
-		const char *obstacle = find_obstacle(q, m, a->force);
+		const char *obstacle = find_obstacle(q, m, &writers, a->force);
 
 		if (obstacle != nullptr)
 			SAY("%s stays a full member, because it %s", name,
@@ -64,7 +116,8 @@ bool convert_choose(const struct inquiry *q, const struct arguments *a,
 		c->refused += obstacle != nullptr;
 	}
 	free(chosen.machines);
-	return ok && (!c->names.failed || FAIL("out of memory"));
+	return ok &&
+	       (!(c->names.failed || writers.failed) || FAIL("out of memory"));
 }
 
 static bool becomes_edge(const struct key_notice *n, const struct machine *m)
@@ -82,10 +135,8 @@ static void note_writer(void *writers, const struct seedpeer_value *v)
 	const char *key = v->key;
 
 	if ((int64_t)v->version > clock_wall_ms() - LATELY_MS &&
-	    !text_skip(&key, DEPLOY_SPACE) &&
-	    !text_list_contains(buf_said(writers), ' ', v->writer,
-				strlen(v->writer)))
-		buf_fmt(writers, "%s ", v->writer);
+	    !text_skip(&key, DEPLOY_SPACE))
+		add_name(writers, v->writer);
 }
 
 /* `runs` has the address and the start of each run that has published. The
@@ -113,8 +164,7 @@ static void warn_of_activity(const struct fleet *f, const struct key_notice *n)
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
 		const char *name = m->about.name;
 		bool published = runs != nullptr && has_published(runs, m);
-		bool wrote = text_list_contains(buf_said(&writers), ' ', name,
-						strlen(name));
+		bool wrote = is_listed(&writers, name);
 
 		if (becomes_edge(n, m) && (published || wrote))
 			SAY("warning: programs on %s have lately %s%s%s, which "
@@ -140,17 +190,34 @@ void convert_announce(const struct inquiry *q, const struct key_notice *n)
 		warn_of_activity(f, n);
 }
 
+static bool is_new_edge_with_queue(const struct key_survey *s,
+				   const struct key_notice *n,
+				   const struct machine *m)
+{
+	struct machine_report r;
+
+	return becomes_edge(n, m) && survey_read_report(s, m->about.name, &r) &&
+	       r.has_queue;
+}
+
+const char *convert_find_queue(const struct key_survey *s,
+			       const struct key_notice *n)
+{
+	for (size_t i = 0; i < s->member_count; i++)
+		if (is_new_edge_with_queue(s, n, &s->members[i]))
+			return s->members[i].about.name;
+	return nullptr;
+}
+
 bool convert_check_queues(const struct inquiry *q, const struct key_notice *n)
 {
 	struct key_survey s = inquiry_survey(q);
-	struct machine_report r;
 	bool empty = true;
 
 	for (size_t i = 0; i < s.member_count; i++) {
 		const char *name = s.members[i].about.name;
 
-		if (!becomes_edge(n, &s.members[i]) ||
-		    !survey_read_report(&s, name, &r) || !r.has_queue)
+		if (!is_new_edge_with_queue(&s, n, &s.members[i]))
 			continue;
 		SAY("%s has queued messages, which an edge cannot deliver; it "
 		    "keeps them, and sends them after 'rekey --full %s'",

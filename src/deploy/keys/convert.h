@@ -11,7 +11,8 @@ struct conversion {
 };
 
 /* Applies --machine and --tag, and prints why a selected machine stays a full
- * member. Fails if they name an unknown machine, or select none. */
+ * member. Fails if they name an unknown machine, or select none, or if a server
+ * has an older release. */
 bool convert_choose(const struct inquiry *q, const struct arguments *a,
 		    struct conversion *c);
 /* Names the full members that `n` makes edges, and among them those whose
@@ -20,5 +21,8 @@ void convert_announce(const struct inquiry *q, const struct key_notice *n);
 /* After the change of the key, names the new edges that have messages which
  * they can no longer deliver. Returns whether there are none. */
 bool convert_check_queues(const struct inquiry *q, const struct key_notice *n);
+/* Returns the name of one such machine, or NULL. Prints nothing. */
+const char *convert_find_queue(const struct key_survey *s,
+			       const struct key_notice *n);
 
 #endif

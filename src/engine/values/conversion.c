@@ -18,17 +18,17 @@ struct erasure {
 	bool short_of_memory;
 };
 
-/* Keeps a write of this machine that may exist nowhere else. Returns false when
- * out of memory. */
-static bool keep_if_unsent(struct values *v, const struct value_table *t,
-			   const struct value *value, struct erasure *e)
+/* Keeps each write of this machine, because only other shops may have
+ * acknowledged it. `rekey --edge` has seen to it that the servers have replaced
+ * those that they got. Returns false when out of memory. */
+static bool keep_if_own(struct values *v, const struct value *value,
+			struct erasure *e)
 {
 	struct record r = value_record(value);
 	struct buf *kept = &v->dropped.own;
 	size_t before = kept->len;
 
-	if (!v->persistent || value->serial <= t->passed_on ||
-	    key_scope_of(r.key).kind != KEY_KIND_ADDRESSED)
+	if (!v->persistent || key_scope_of(r.key).kind != KEY_KIND_ADDRESSED)
 		return true;
 	e->kept += dropped_keep_if_own(v, &r);
 	if (!kept->failed)
@@ -49,7 +49,7 @@ static bool erase_next_keys(struct values *v, struct value_table *t,
 			return false;
 		if (!table_must_erase(t, value))
 			continue;
-		if (!keep_if_unsent(v, t, value, e) ||
+		if (!keep_if_own(v, value, e) ||
 		    table_erase(t, e->slot) != ERR_OK) {
 			t->has_foreign_keys = e->short_of_memory = true;
 			return false;

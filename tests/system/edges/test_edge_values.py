@@ -186,7 +186,7 @@ def test_a_table_that_has_refused_values_cannot_be_declared_complete(net):
 def test_a_conversion_erases_the_private_keys_of_others_and_its_reversal_fetches_them(net):
     fleet = EdgeFleet(net)
     alpha, shop = full_shop(fleet)
-    shop.put({OTHER + "pin": "secret 1"})
+    alpha.put({OTHER + "pin": "secret 1"})
     alpha.put({OWN + "pin": "mine", "seedpeer.deploy.agent.alpha": "secret 2"})
     for content in b"secret 3", b"secret 4":
         upload(alpha, OTHER + "cert", content, "--confirm", "--all")
@@ -218,7 +218,6 @@ def test_a_conversion_keeps_the_writes_that_no_other_machine_has(net):
     fleet = EdgeFleet(net)
     alpha, shop = full_shop(fleet)
     alpha.succeeds("put", OTHER + "old", "secret", "--confirm", "--all")
-    shop.put({OTHER + "sent": "secret"})
     alpha.down()
     shop.put({"tea": "260", OTHER + "pin": "1234", "seedpeer.deploy.agent.alpha": "secret"})
     write_key(shop, fleet.edge_key("shop1").line)
@@ -233,6 +232,37 @@ def test_a_conversion_keeps_the_writes_that_no_other_machine_has(net):
     for lines in dropped.read_bytes(), shop.succeeds("values", "--newer", "--json").stdout:
         alpha.succeeds("put", "--json", input=lines)
     assert alpha.lookup(["tea", OTHER + "pin"]) == {"tea": "260", OTHER + "pin": "1234"}
+
+
+def cut_off_with_another_shop(fleet):
+    """Returns a stopped server, and shop1 as a full member whose only neighbor is a till."""
+    alpha, shop, till = fleet.server(), fleet.server("shop1"), fleet.server("till")
+    fleet.settle()
+    shop.succeeds("send", "arrived")
+    wait_until(lambda: b"arrived" in alpha.succeeds("to", "messages").stdout)
+    alpha.down()
+    shop.wait_status(neighbors=1)
+    return alpha, shop, till
+
+
+@pytest.mark.parametrize("takes_key", ["reload", "restart"])
+def test_a_conversion_keeps_what_only_another_shop_has_acknowledged(net, takes_key):
+    fleet = EdgeFleet(net)
+    alpha, shop, till = cut_off_with_another_shop(fleet)
+    shop.succeeds("send", "stranded")
+    shop.succeeds("put", OTHER + "pin", "1234")
+    shop.wait_status(unacknowledged=0)
+    till.wait_values({OTHER + "pin": "1234"})
+    till.down()
+    write_key(shop, fleet.edge_key("shop1").line)
+    getattr(shop, takes_key)()
+
+    dropped = shop.journal.with_name("values.dropped")
+    wait_until(dropped.exists)
+    assert json.loads(dropped.read_text())["key"] == OTHER + "pin"
+    shop.wait_status(unacknowledged=2)
+    alpha.up()
+    shop.wait_status(unacknowledged=1)
 
 
 @pytest.mark.slow

@@ -113,6 +113,25 @@ def test_a_conversion_leaves_out_what_it_would_cut_off(net):
     assert "it is the host of a seed" in done.stderr and "it has no working agent" in done.stderr
 
 
+def test_a_conversion_leaves_no_copy_of_a_private_key_that_the_shop_wrote(net):
+    site = ExclusionSite(net, "alpha", "shop")
+    alpha, shop = site.hosts
+    shop.put("seedpeer.edge.shop.pin", "1234")
+    shop.put("seedpeer.edge.till.pin", "secret")
+    assert shop.peer("send", "arrived").returncode == 0
+    wait_until(lambda: alpha.get("seedpeer.edge.till.pin") and texts(alpha))
+    with site.unchanged():
+        done = site.rekey("--edge", "--machine", "shop").expect("1")
+    assert "shop stays a full member, because it has written private keys" in done.stderr
+
+    assert alpha.peer("put", "seedpeer.edge.till.pin", "secret", "--confirm").returncode == 0
+    site.rekey("--edge", "--machine", "shop").expect("0 applied applied")
+    wait_until(lambda: not shop.ask("values", "seedpeer.edge.*.pin")[1:])
+    assert shop.status()["unacknowledged"] == 0
+    assert not list(shop.directory.rglob("values.dropped"))
+
+
+@pytest.mark.slow
 def test_a_message_that_a_conversion_overtakes_is_reported_and_kept(net):
     site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts

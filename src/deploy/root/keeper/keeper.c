@@ -183,8 +183,10 @@ static void review_keys(struct keeper *k)
 		schedule_key_review(k, false);
 		k->restart = (struct backoff){ 0 };
 		/* Check again later, because a seed that was just starting may
-		 * have read the old key. */
-		k->review.due_ms = clock_ms() + REVIEW_MAX_MS;
+		 * have read the old key. `rekey` waits for a new edge's queue,
+		 * which its first link usually clears. */
+		k->review.due_ms =
+			clock_ms() + (k->has_queue ? TICK_MS : REVIEW_MAX_MS);
 		return;
 	}
 	if (*k->store.config.security.key_file != '\0' &&

@@ -174,16 +174,18 @@ static void move_to(struct fixture *f, struct addr a)
 					   .direct = a } });
 }
 
+static void become_edge(struct fixture *f)
+{
+	move_to(f, edge_address(&(struct edge_id){ { 7 } }));
+}
+
 TEST(what_only_another_shop_has_is_queued_while_the_daemon_is_an_edge)
 {
 	struct fixture *f = daemon_of(RELAYED);
 
-	link_to(f, OUTSIDE);
-	sell(f, 1);
-	play(f, "1 drops; pass 10");
 	sell(f, 2);
 	assert_queued(f, 0);
-	move_to(f, edge_address(&(struct edge_id){ { 7 } }));
+	become_edge(f);
 	assert_queued(f, 2);
 	seed_fails(f, 0, false);
 	play(f, "pass 200000");
@@ -198,6 +200,37 @@ TEST(what_only_another_shop_has_is_queued_while_the_daemon_is_an_edge)
 	assert_int_equal(sent_count(f, OUTSIDE), 2);
 	answer_ping(f, OUTSIDE);
 	assert_queued(f, 0);
+	fixture_free(f);
+}
+
+/* A seed that refuses the old key is no outage for a direct member. */
+TEST(a_direct_neighbor_may_be_a_shop_too_however_late_the_new_key_comes)
+{
+	struct fixture *f = daemon_of(DIRECT);
+
+	sell(f, 2);
+	f->now += 600000;
+	seed_fails(f, 0, false);
+	assert_queued(f, 0);
+	become_edge(f);
+	assert_queued(f, 2);
+	fixture_free(f);
+}
+
+TEST(messages_from_long_before_a_seed_took_the_old_key_are_not_queued_again)
+{
+	struct fixture *f = daemon_of(DIRECT);
+
+	sell(f, 2);
+	f->now += 600000;
+	step(f,
+	     &(struct event){ .kind = EV_SEED,
+			      .seed = { .question = ASK_LIST,
+					.answered = true,
+					.list = &(struct msg_peer_list){} } });
+	sell(f, 1);
+	become_edge(f);
+	assert_queued(f, 1);
 	fixture_free(f);
 }
 

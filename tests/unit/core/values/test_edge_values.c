@@ -699,31 +699,6 @@ EDGE_TEST(an_erased_key_is_never_sent_and_returns_to_a_full_member)
 	assert_true(table(&shop)->complete);
 }
 
-EDGE_TEST(a_new_edge_notes_which_writes_a_neighbor_has)
-{
-	uint64_t serial;
-
-	set_shop_role(false);
-	store(&shop, "tea", 1, 1);
-	set_shop_role(true);
-	assert_int_equal(table(&shop)->passed_on, 0);
-
-	set_shop_role(false);
-	meet();
-	write_value(&shop, "tea", 2, 1);
-	deliver_all();
-	store(&shop, "received", 1, 1);
-	serial = table(&shop)->serial;
-	set_shop_role(true);
-	assert_int_equal(table(&shop)->passed_on, serial);
-
-	set_shop_role(false);
-	write_value(&shop, "tea", 3, 1);
-	set_shop_role(true);
-	assert_int_equal(table(&shop)->passed_on, shop.s.x->taken);
-	assert_compare(shop.s.x->taken, <, table(&shop)->written);
-}
-
 EDGE_TEST(an_edge_with_another_name_starts_over)
 {
 	table_set_complete(table(&shop));
