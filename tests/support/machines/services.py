@@ -40,8 +40,8 @@ def words(name="tty", machine="shop"):
     return ["connect", name, "--machine", machine, f"--wait={30 * SLOW}"]
 
 
-def start_stream(host, machine="shop", stdin=PIPE, **how):
-    return host.start([host.peer_program, *words(machine=machine)], "connect", stdin=stdin,
+def start_stream(host, machine="shop", stdin=PIPE, name="tty", **how):
+    return host.start([host.peer_program, *words(name, machine)], "connect", stdin=stdin,
                       expect=None, **how)
 
 

@@ -183,6 +183,28 @@ def test_a_silent_caller_is_cut(net, service):
     shop.process.wait_log("; cut: the other end was silent")
 
 
+def test_a_stream_is_cut_after_its_service_has_gone_but_not_after_its_output(net):
+    with tempfile.TemporaryDirectory(dir="/tmp") as short, \
+            ListedService(socket.create_server(f"{short}/tty", family=socket.AF_UNIX)) as service:
+        start_seeds(net)
+        shop, clock = machine(net, "shop", queries__tty=service.entry), ShiftedClock(net.directory)
+        shop.env = clock.env
+        office, _ = gather(net, machine(net, "office"), shop)
+        (listened, listener), (abandoned, gone) = (open_stream(office, service) for _ in range(2))
+        listener.shutdown(socket.SHUT_WR)
+        gone.close()
+        for command in listened, abandoned:
+            wait_until(lambda command=command: not os.path.exists(f"/proc/{command.pid}/fd/1"))
+        # The shop may not yet have heard that the output has arrived, and then begins to count.
+        for _ in range(4):
+            clock.skip(11)
+            listened.say(b"more")
+            assert listener.recv(9) == b"more"
+        assert abandoned.wait() == 69
+        shop.process.wait_log("; cut: the service has closed early")
+        end_stream(listened, listener)
+
+
 def test_stdin_and_stdout_may_be_non_blocking(net, service):
     office, _ = start_pair(net, service)
     (stdin, typed), (shown, stdout) = os.pipe(), os.pipe()
@@ -350,6 +372,57 @@ def test_a_user_of_the_group_needs_the_right_to_query(net, service):
         shop.process.wait_log("tty at shop for nobody unverified; ")
         shop.restart(control__queries="user")
         assert "queries = group" in refusal_of(run_as_user(shop, *words()))
+
+
+@pytest.mark.root
+def test_the_group_reaches_only_the_deployed_sshd_and_only_beside_a_seed(net):
+    with user_without_the_key(net) as run_as_user:
+        net.seed(0)
+        run = Path(net.common["control.directory"])
+        shop = machine(net, "shop", control__directory=run, control__queries="user")
+        shop.socket = run / shop.socket.name
+        gather(net, shop)
+
+        def is_admitted(name):
+            """Nobody has that machine's name, so no sshd is reached."""
+            return "queries = group" not in refusal_of(run_as_user(shop, *words(name, "shop9")))
+
+        assert not is_admitted("ssh")
+        (shop.directory / "ssh-keys").touch()
+        assert is_admitted("ssh") and not is_admitted("tty")
+        assert b"queries = group" in run_as_user(shop, "query", "ssh", "--machine=shop").stderr
+        shop.down()
+        (run / "alone").mkdir()
+        shop.set(control__directory=run / "alone")
+        shop.socket = run / "alone" / shop.socket.name
+        shop.up()
+        assert not is_admitted("ssh")
+
+
+@pytest.mark.root
+def test_the_sshd_is_offered_while_its_keys_lie_beside_the_configuration(net, service):
+    start_seeds(net)
+    office, shop = machine(net, "office"), machine(net, "shop")
+    keys = shop.directory / "ssh-keys"
+    with tempfile.TemporaryDirectory(dir="/tmp") as run, \
+            ListedService(socket.create_server(f"{run}/seedpeer-ssh",
+                                               family=socket.AF_UNIX)) as sshd:
+        mounts = ["unshare", "-m", "sh", "-c", f'mount --bind {run} /run && exec "$@"', "-"]
+        if net.run(*mounts, "true").returncode != 0:
+            pytest.skip("cannot mount here")
+        shop.prefix[:0] = mounts
+        gather(net, office, shop)
+        assert "no-handler" in refusal_of(office.run(*words("ssh")))
+        keys.touch()
+        assert "no-handler" in refusal_of(office.run(*words("other")))
+        command, sock = open_stream(office, sshd, name="ssh")
+        keys.unlink()
+        assert command.wait() == 69 and read_all(sock) == b""
+
+        keys.touch()
+        shop.reload(queries__ssh=service.entry)
+        end_stream(*open_stream(office, service, name="ssh"))
+        assert not sshd.was_called()
 
 
 @pytest.mark.sanitize
