@@ -170,8 +170,8 @@ cgroups() {
 exec_container() {
 	local group image=() libraries=("$WORK"/base/usr/lib/*-linux-*/systemd)
 	local mounts='mount -t tmpfs tmpfs /run'
-	# The systemd of Debian testing needs the unified hierarchy, so its container sees only that.
-	if [ "${BASES[$1]-}" = base-testing ] && [ -d /sys/fs/cgroup/unified ]; then
+	# From Debian 13 on, systemd needs the unified hierarchy, so its container sees only that.
+	if [[ ${BASES[$1]-} =~ ^base-(trixie|testing)$ && -d /sys/fs/cgroup/unified ]]; then
 		mounts+='; mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup'
 	fi
 	# An image's /partition stays writable.

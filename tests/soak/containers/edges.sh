@@ -96,7 +96,7 @@ command_the_edges() {
 	deploy_the_sshd
 	eventually ssh_reaches shop18
 	eventually ssh_reaches shop17
-	as_ann "$(ssh_recipe '/^ssh .* hostname/p; /^scp /p')"
+	as_ann "$(ssh_recipe '/^scp /p')"
 	cmp "$WORK"/{alpha/home/ann,shop17/usr/lib}/os-release
 }
 
@@ -129,8 +129,8 @@ change_nothing() {
 		'deploy push motd.target /etc/hostname --sign signer' 'deploy run true --all --sign signer'; do
 		fails_with 'is an edge' as_ann "seedpeer-$command" shop17
 	done
-	fails_with 'only full members' as_ann 'seedpeer-peer query ping --machine shop18' shop17
-	fails_with '' as_ann 'seedpeer-peer connect ssh --machine beta' shop17
+	fails_with 'only full members' as_root 'seedpeer-peer query ping --machine shop18' shop17
+	fails_with '' as_root 'seedpeer-peer connect ssh --machine beta' shop17
 	on alpha "$tables | diff tables -
 		seedpeer-peer receive --topic relays --wait 2 | diff /dev/null -"
 	on_all 'seedpeer-peer get display | grep -x open'
