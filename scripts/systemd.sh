@@ -25,7 +25,8 @@
 #   databases    readings, metrics, MQTT and 10,000 journal entries, across outages and reboots
 #   owners       a server signs prices, a shop behind NAT cannot, and the secret is replaced
 #   arrivals     without a login: a hook installs each upload of a file, and reloads nginx
-#   shells       ssh and scp to shops with and without an sshd; a rollback, the removal, a purge
+#   shells       ssh and scp to shops with Debian 12 and 13; a rollback, new keys, the removal, a purge
+#   everyday     a fleet of 0.17.0 upgrades itself, and replaces its recipes by the shipped targets
 #   folders      a writer behind NAT mirrors a folder to nginx on amd64 and i386
 #   restrictive  one shop can reach only port 443, and another only an HTTP proxy
 #   boards       amd64 and i386: a package for the wrong one is refused, a folder upgrades both
@@ -55,6 +56,7 @@ umask 022
 . tests/soak/containers/conversion.sh
 . tests/soak/containers/databases.sh
 . tests/soak/containers/edges.sh
+. tests/soak/containers/everyday.sh
 . tests/soak/containers/folders.sh
 . tests/soak/containers/images.sh
 . tests/soak/containers/libraries.sh
@@ -868,7 +870,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|boots|shops|edges|conversion|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|rollouts|recovery|maintenance|router|lifeline|reboots|boots|shops|edges|conversion|commands|repairs|programs|workers|posts|databases|names|owners|arrivals|shells|everyday|folders|restrictive|boards|systems|images|libraries|unattended|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
