@@ -28,3 +28,10 @@ class ShiftedClock:
     def skip(self, seconds):
         """Lets time pass for the programs' timers. The date stays."""
         self.set(date=self.date, uptime=self.uptime + seconds)
+
+
+def movable_clock(host):
+    """Returns a function that lets seconds pass for the host's next daemon."""
+    clock = ShiftedClock(host.directory)
+    host.env = clock.env
+    return clock.skip

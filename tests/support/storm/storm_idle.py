@@ -17,7 +17,7 @@ from local_host import ask_status
 PROMTOOL = shutil.which("promtool", path=f"{os.environ['PATH']}:{ROOT}/build/promtool/usr/bin")
 WINDOW = 20  # seconds in which nothing may move
 SAMPLES = 5  # in a window; their median ignores a connection that comes and goes
-KEPT_SECONDS = 75  # for which a queue of posts keeps an idle connection
+KEPT_SECONDS = 75  # for which a queue of posts, or a program's call, keeps an idle connection
 AT_REST = {
     **dict.fromkeys("unacknowledged posts_waiting post_queues_failing files_missing values_waiting "
                     "values_failed values_full unknown_values machines_absent failing_queries "

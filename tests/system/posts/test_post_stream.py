@@ -15,7 +15,7 @@ from machine_helpers import as_input, claims_unique, gather, machine, switch_off
 from net import wait_until
 from post_batches import MAY_WAIT, OLDEST, batch, collected, post_id
 from post_stream import FakeOffice, answer_until_ahead, open_stream, read_answer, read_batch, send
-from shifted_clock import ShiftedClock
+from shifted_clock import movable_clock
 
 BACKLOG = bulk(400, 7000)
 CONFIRM = ["--confirm", "--wait=60"]
@@ -43,13 +43,6 @@ def post(shop, lines, *options):
     done = shop.run("post", "readings", "--machine=office", "--wait=60", *options,
                     input=as_input(lines), env=shop.env)
     assert done.returncode == 0, done.stderr
-
-
-def movable_clock(host):
-    """Returns a function that lets seconds pass for the host's next daemon."""
-    clock = ShiftedClock(host.directory)
-    host.env = clock.env
-    return clock.skip
 
 
 # --- the collector ---

@@ -13,6 +13,7 @@ import pytest
 from machine_helpers import claims_unique, gather, machine, ping, switch_off
 from net import PEER, holds, wait_until, within
 from proxy import Proxy
+from shifted_clock import movable_clock
 
 T = 60
 KEPT_MAX = 512
@@ -337,10 +338,16 @@ def test_an_older_office_is_asked_once_the_seeds_confirm_it(net, scripted):
     wait_until(lambda: sell(peer) == ["ok", "ok"])
 
 
-@pytest.mark.slow
-def test_the_asker_closes_an_idle_connection(scripted):
-    office, peer = scripted
-    assert sell(peer) == ["ok"] and office.link.wait_end()
+def test_the_asker_closes_an_idle_connection(net, open_peer):
+    net.start_seeds(1, seed__period="10m")
+    till = machine(net, "till")
+    skip = movable_clock(till)
+    peer = open_peer(*gather(net, till))
+    office = ScriptedOffice(net)
+    assert sell(peer) + sell(peer) == ["ok", "ok"]
+    link = office.link
+    skip(75)
+    assert link.wait_end()
 
 
 # --- the office, with an asker that writes the frames itself
@@ -452,6 +459,21 @@ def test_an_office_that_is_short_of_descriptors_keeps_no_connection(net):
 @pytest.mark.slow
 def test_the_office_closes_an_idle_connection(net):
     with kept(lone_office(net)) as conn:
+        assert says_farewell(conn)
+
+
+@pytest.mark.slow
+def test_with_a_key_the_office_keeps_an_idle_connection_for_150_s(net):
+    net.set_key(new_key(net))
+    net.start_seeds(1, seed__period="10m")
+    office = machine(net, "office")
+    skip = movable_clock(office)
+    with kept(*gather(net, office)) as conn:
+        wait_until(office.status)
+        skip(11)
+        with pytest.raises(TimeoutError):
+            conn.recv(0.5)
+        skip(140)
         assert says_farewell(conn)
 
 

@@ -2,6 +2,7 @@
 #include "engine/query/kept_calls.h"
 
 #include "engine/query/winners.h"
+#include "io/os/clock.h"
 #include "test.h"
 
 #include <sys/eventfd.h>
@@ -35,6 +36,44 @@ TEST(each_kept_connection_is_taken_once_and_frees_its_slot)
 		for (; (k = kept_call_take(&to, NULL)) != NULL; taken++)
 			call_close(k);
 		assert_int_equal(taken, KEPT_MAX);
+	}
+}
+
+TEST(a_full_pool_closes_its_oldest_connection)
+{
+	for (uint16_t port = 0; port <= KEPT_MAX; port++) {
+		struct query_connection *k = idle_connection();
+
+		k->member.id.addr.port = port;
+		kept_call_put(k);
+	}
+	for (uint16_t port = 0; port <= KEPT_MAX; port++) {
+		struct query_connection *k =
+			kept_call_take(&(struct addr){ .port = port }, nullptr);
+
+		assert_int_equal(k != nullptr, port > 0);
+		call_close(k);
+	}
+}
+
+TEST(a_connection_is_kept_for_75_s_unless_its_relay_needs_the_room)
+{
+	static const struct {
+		int64_t idle_ms;
+		bool relay_is_scarce, is_kept;
+	} rows[] = { { 15000, false, true },
+		     { 75000, false, false },
+		     { 5000, true, false } };
+
+	EACH_ROW (i, rows) {
+		struct query_connection *k = idle_connection();
+
+		k->heard_ms = clock_ms() - rows[i].idle_ms;
+		k->talk.relay_is_scarce = rows[i].relay_is_scarce;
+		kept_call_put(k);
+		k = kept_call_take(&(struct addr){}, nullptr);
+		assert_int_equal(k != nullptr, rows[i].is_kept);
+		call_close(k);
 	}
 }
 

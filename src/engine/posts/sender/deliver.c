@@ -1,6 +1,5 @@
 #include "engine/posts/sender/deliver.h"
 
-#include "engine/member/door.h"
 #include "engine/member/report.h"
 #include "engine/query/direct.h"
 #include "engine/roster/name_check.h"
@@ -12,9 +11,6 @@
 #include <sys/param.h>
 
 #define EXCERPT_MAX 200
-/* TCP keepalive probes start 10 s after this idle time, and thus before mobile
- * carriers drop an idle connection at 30 s. */
-#define GRACE_S 15
 /* A lost connection is not blamed on the size of a batch up to this large. */
 #define SMALL_BYTES 4096
 
@@ -159,16 +155,11 @@ bool post_is_misaddressed(const struct member *me, const char *machine,
 	return lacks;
 }
 
-/* Sets up the connection for reuse. TCP keepalive probes are rarer than the
- * liveness pings between neighbors, to spare a metered link. */
 static void prepare_connection_reuse(struct post_delivery *d)
 {
-	int interval_s = (int)(d->me->config->liveness.interval_ms / 1000);
-	struct talk *t = &d->call->talk;
-
-	t->gives_up = d->cancelled;
-	t->ctx = d->ctx;
-	sock_keep_alive(t->fd, CALL_PROBES, MAX(GRACE_S, interval_s - 5));
+	d->call->talk.gives_up = d->cancelled;
+	d->call->talk.ctx = d->ctx;
+	call_rest(d->call, d->me->config);
 }
 
 /* Short-lived peers and earlier runs can share the collector's name. If several
@@ -227,14 +218,8 @@ bool post_may_send_ahead(const struct post_delivery *d)
 
 bool post_may_reuse_connection(const struct post_delivery *d)
 {
-	const struct query_connection *k = d->call;
-	int64_t kept_ms = DOOR_KEEP_MS;
-
-	if (k == nullptr)
-		return false;
-	if (!k->talk.relay_is_scarce)
-		kept_ms = DOOR_POSTS_MS;
-	return clock_ms() < k->heard_ms + kept_ms / 2 && post_may_send_ahead(d);
+	return d->call != nullptr && !call_is_idle_too_long(d->call) &&
+	       post_may_send_ahead(d);
 }
 
 void post_disconnect(struct post_delivery *d)
