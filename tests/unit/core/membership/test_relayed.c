@@ -673,6 +673,45 @@ TEST(a_peer_that_becomes_relayed_dials_while_it_registers_again)
 	fixture_free(f);
 }
 
+TEST(a_new_peer_dials_two_links_while_the_seeds_test_its_router)
+{
+	struct addr listed[] = { relayed_addr(1), number_addr(3),
+				 number_addr(4), number_addr(5) };
+	struct msg_peer_list list = { .you = host_addr(OUTSIDE, 40000),
+				      .peers = { listed, COUNT_OF(listed) },
+				      .relays = true };
+	struct event refusal = { .kind = EV_SEED,
+				 .seed = { .question = ASK_REGISTER,
+					   .answered = true,
+					   .list = &list } };
+	struct addr relayed = relayed_addr(SELF);
+	struct fixture *f = wildcard_node(1, 0);
+
+	step(f, &refusal);
+	both_dials_succeed(f);
+	assert_true(f->node->n.tests_address);
+	step(f, &refusal);
+	assert_false(f->node->n.tests_address);
+	assert_true(addr_equal(&effect_at(f, EF_DIAL, 0)->dial.request.id.addr,
+			       &relayed));
+	both_dials_succeed(f);
+	assert_int_equal(links_count(&f->node->n), 2);
+	fixture_free(f);
+}
+
+TEST(the_test_of_an_address_ends_even_if_no_seed_answers_again)
+{
+	struct site router = { "router", "n", .seen = OUTSIDE };
+	struct fixture *f = wildcard_node(1, 0);
+	struct effect asked = *effect_one(f, EF_SEED);
+
+	answer_as(f, &router, &asked);
+	assert_true(f->node->n.tests_address);
+	assert_true(tick_until(f, EF_JOINED, 10000));
+	assert_false(f->node->n.tests_address);
+	fixture_free(f);
+}
+
 TEST(former_neighbors_that_are_silent_delay_no_other_dial)
 {
 	struct known_peer known[] = { { number_addr(3), true },

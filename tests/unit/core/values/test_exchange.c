@@ -689,6 +689,21 @@ EXCHANGE_TEST(enrolls_after_the_first_exchange_which_may_bring_its_record)
 	assert_int_equal(first_record(sent(0)->records).version, SEQ_MAX - 4);
 }
 
+EXCHANGE_TEST(enrolls_only_after_the_test_of_its_address)
+{
+	meet(0, true);
+	answer(0, 1);
+	wait_ms(5000);
+	configure_machine("web", "state");
+	f->node->n.tests_address = true;
+	step_kind(f, EV_VALUES);
+	wait_ms(3000);
+	assert_int_equal(table()->machines, 0);
+	f->node->n.tests_address = false;
+	wait_ms(RETRY_MS);
+	assert_int_equal(table()->machines, 1);
+}
+
 EXCHANGE_TEST(enrolls_only_with_a_name_and_a_state_dir)
 {
 	configure_machine("web", "");
