@@ -5,7 +5,7 @@ import noise
 from net import PEER, ms, wait_until
 
 ADDRESS = "[febf:1:2:3::]:6001"
-# A seed says `starting` for the sum of these times.
+# A seed says `starting` for twice the sum of these times.
 SHORT_START = {"seed__verify_connect": ms(2000), "seed__verify_reply": ms(1000)}
 
 

@@ -7,8 +7,9 @@ import client
 import noise
 import pytest
 from net import PEER, holds, passed, wait_until
-from relayed import SHORT_START, listen, machine, start_seeds, wait_answers, wait_started
+from relayed import SHORT_START, listen, machine, start_seeds, tell, wait_answers, wait_started
 from routers import all_answer, shops
+from shifted_clock import ShiftedClock
 
 pytestmark = pytest.mark.slow
 
@@ -105,6 +106,29 @@ def test_a_seed_that_has_just_started_waits_for_lines(net):
     wait_until(passed(3))
     shop.send_signal(signal.SIGCONT)
     assert outcome(seed) == "kept"
+
+
+def test_after_a_power_cut_a_seed_waits_for_a_ping_that_was_put_off(net):
+    """The frozen shop, too, does not know that its tunnel is gone."""
+    def peer_list():
+        with tell(seed, "Get Peer List", want=1, relays=True) as conn:
+            return conn.recv().fields
+
+    seed, = start_seeds(net, seed__state_dir="state", seed__verify_connect="300ms",
+                        seed__verify_retry="50ms", seed__verify_reply="50s", seed__period="10m")
+    shop = machine(net, "shop")
+    address = joined(seed)["address"]
+    shop.send_signal(signal.SIGSTOP)
+    assert seed.ends() == 0
+    clock = ShiftedClock(net.directory)
+    seed = net.seed(0, env=clock.env)
+    clock.skip(55)  # past the verification's time limits
+    holds(lambda: "incomplete" in peer_list(), 1)
+    with tell(seed, "Connect", address=address) as call:
+        assert call.recv()["verdict"] == "starting"
+    shop.send_signal(signal.SIGCONT)
+    wait_until(lambda: "incomplete" not in peer_list())
+    assert peer_list()["peers"] == [address]
 
 
 @pytest.mark.parametrize("trouble", ["starting", "down", "frozen"])
