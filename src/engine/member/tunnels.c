@@ -1,5 +1,6 @@
 #include "engine/member/tunnels.h"
 
+#include "core/tunnel_timer.h"
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
@@ -65,6 +66,7 @@ struct tunnels {
 	struct member *me;
 	on_tunnel *tell;
 	on_attempt *note;
+	link_lister *list_links;
 	struct addr bound; /* The local address on which the member listens. */
 	struct pool *threads, *calls;
 	/* The number of working tunnels to seeds' current addresses, and to
@@ -186,32 +188,55 @@ static void follow_seed_address_change(struct tunnel *l)
 	mutex_unlock(&r->mu);
 }
 
+/* Lets the links that leave the LAN put off the tunnel's ping. */
+static void let_links_vouch(const struct tunnels *r, struct tunnel_timer *timer)
+{
+	struct lan_routes lan = relays_lan(keys_relays(r->me->to_peers.keys));
+	struct neighbor links[LINK_SLOTS];
+	size_t n = r->list_links(r->me->hub, links);
+
+	for (size_t i = 0; i < n; i++) {
+		bool is_in_lan = false;
+
+		for (size_t k = 0; k < lan.n; k++)
+			is_in_lan |=
+				addr_equal(&lan.v[k].member, &links[i].id.addr);
+		if (!is_in_lan)
+			tunnel_timer_note_link(timer, &links[i]);
+	}
+}
+
 /* Pings the seed and accepts the connections that it announces, until the
  * tunnel fails or is obsolete. */
 static enum err serve_tunnel(struct tunnel *l, struct talk *t,
 			     const struct config_liveness *c)
 {
 	const struct message ping = { .type = MSG_LIVELINESS };
-	int64_t dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
-	int64_t ping_ms = clock_ms() + c->interval_ms;
+	struct tunnel_timer timer =
+		tunnel_timer_start(c, t->far_ms, clock_ms());
 
 	t->fixed_deadlines = true;
 	while (!l->obsolete) {
 		struct message m = { 0 };
-		enum err e =
-			talk_recv(t, &m, MIN(ping_ms, dead_ms) - t->far_ms);
+		enum err e = talk_recv(
+			t, &m, MIN(timer.ping_ms, timer.dead_ms) - t->far_ms);
+		int64_t now_ms = clock_ms();
 
 		if (e == ERR_OK || e == ERR_UNKNOWN)
-			dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
-		else if (e != ERR_TIMEOUT || clock_ms() >= dead_ms)
+			tunnel_timer_note_frame(&timer, now_ms);
+		else if (e != ERR_TIMEOUT || now_ms >= timer.dead_ms)
 			return e;
-		if (e == ERR_OK && m.type == MSG_RING)
+		if (e == ERR_OK && m.type == MSG_RING) {
 			queue_incoming_call(l, &m.relay);
+			tunnel_timer_note_call(&timer);
+		}
 		if (e == ERR_OK && m.type == MSG_RELAY_REPLY && m.relay.has_lan)
 			store_lan_members(l, &m.relay);
-		if (m.type == MSG_LIVELINESS || clock_ms() >= ping_ms) {
+		if (now_ms >= timer.ping_ms)
+			let_links_vouch(l->owner, &timer);
+		if (m.type == MSG_LIVELINESS || now_ms >= timer.ping_ms) {
 			talk_post(t, &ping);
-			ping_ms = clock_ms() + c->interval_ms;
+			tunnel_timer_note_ping(&timer, now_ms);
 		}
 		message_clear(&m);
 		follow_seed_address_change(l);
@@ -451,7 +476,7 @@ size_t tunnels_open_count(const struct tunnels *r)
 }
 
 enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell,
-		       on_attempt *note)
+		       on_attempt *note, link_lister *list_links)
 {
 	struct tunnels *r = calloc(1, sizeof *r);
 	enum err e;
@@ -461,6 +486,7 @@ enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell,
 	r->me = me;
 	r->tell = tell;
 	r->note = note;
+	r->list_links = list_links;
 	r->bound = me->bound;
 	mutex_init(&r->mu);
 	cond_init(&r->tried);

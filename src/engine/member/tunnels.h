@@ -14,9 +14,13 @@ typedef void on_tunnel(struct hub *h, const struct ev_line *news);
  * without any lock held. */
 typedef void on_attempt(struct seeds *s, const struct config_seed *seed,
 			enum err e);
+/* A callback that copies the member's neighbors, and returns their number. It
+ * runs without any lock held. */
+typedef size_t link_lister(struct hub *h, struct neighbor out[LINK_SLOTS]);
 
 [[nodiscard]] enum err tunnels_start(struct tunnels **out, struct member *me,
-				     on_tunnel *tell, on_attempt *note);
+				     on_tunnel *tell, on_attempt *note,
+				     link_lister *list_links);
 /* Keeps a tunnel to each configured seed if the address is relayed, and ends
  * all other tunnels. Never blocks. */
 void tunnels_update(struct tunnels *r, const struct identity *self);
