@@ -7,6 +7,9 @@
 /* A stream has as much under way as was confirmed in about this time. A query
  * through a relay then still fits its round trips into its 5 s. */
 #define QUEUE_MS 500
+/* A long line needs two round trips instead, but gets at most this time: a
+ * stream that opens on a full line takes the line's queue for distance. */
+#define QUEUE_MAX_MS 1500
 /* Beyond that, all streams share DUPLEX_DATA_MAX, but each has this much. */
 #define SHARE_MIN 2048
 /* Less is confirmed only with the next ping, so a keystroke costs no extra
@@ -25,12 +28,18 @@ void duplex_free(struct duplex *d)
 	buf_free(&d->held);
 }
 
+static int64_t queue_ms(const struct duplex *d)
+{
+	return MAX(QUEUE_MS, MIN(2 * d->rtt_ms, QUEUE_MAX_MS));
+}
+
 /* Returns what `bytes` count for, given the time since the last confirmation.
  */
 static size_t discount(const struct duplex *d, int64_t now_ms, size_t bytes)
 {
-	return (size_t)((int64_t)bytes * QUEUE_MS /
-			(QUEUE_MS + now_ms - d->confirmed_ms));
+	int64_t ms = queue_ms(d);
+
+	return (size_t)((int64_t)bytes * ms / (ms + now_ms - d->confirmed_ms));
 }
 
 /* The new bytes are discounted too. Otherwise the rare confirmations of many
@@ -134,7 +143,10 @@ bool duplex_owes(const struct duplex *d, int64_t now_ms, struct chunk *c)
 
 size_t duplex_allowance(const struct duplex *d, int64_t now_ms, size_t streams)
 {
-	size_t share = MAX(DUPLEX_DATA_MAX / streams, SHARE_MIN);
+	/* The pace grows by about a share in each round trip, so a long line
+	 * needs a larger share to get up to speed. */
+	size_t shared = DUPLEX_DATA_MAX * (size_t)queue_ms(d) / QUEUE_MS;
+	size_t share = MAX(shared / streams, SHARE_MIN);
 	size_t pace = discount(d, now_ms, d->recent) + share;
 	size_t most = MIN(pace, DUPLEX_WINDOW_BYTES);
 

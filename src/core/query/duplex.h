@@ -50,6 +50,8 @@ struct duplex {
 	/* The totals of the data that was sent, and that the reader took. */
 	uint64_t sent, delivered;
 
+	/* The round trip to the other end, or 0. The owner sets it. */
+	int64_t rtt_ms;
 	/* The data that was sent, and that no CHUNK_TAKEN has confirmed. */
 	size_t under_way;
 	/* The bytes that were confirmed lately, as of `confirmed_ms`. */

@@ -156,6 +156,7 @@ static void open_line(size_t streams, int64_t rate, int64_t round_trip_ms)
 	for (size_t i = 0; i < streams; i++) {
 		duplex_init(&line.senders[i], 0);
 		duplex_init(&line.readers[i], 0);
+		line.senders[i].rtt_ms = round_trip_ms;
 	}
 }
 
@@ -239,7 +240,8 @@ TEST(streams_fill_a_line_but_not_its_queue)
 		int64_t mbits, round_trip_ms, queue_ms;
 	} rows[] = {
 		{ 1, 1, 20, 700 },   { 1, 1, 150, 600 },  { 15, 1, 20, 900 },
-		{ 15, 1, 150, 900 }, { 1, 40, 150, 100 }, { 4, 10, 300, 900 },
+		{ 15, 1, 150, 900 }, { 1, 40, 150, 100 }, { 4, 10, 300, 1000 },
+		{ 1, 10, 600, 300 }, { 15, 1, 600, 1000 },
 	};
 
 	EACH_ROW (i, rows) {
@@ -278,10 +280,11 @@ TEST(a_stalled_reader_holds_one_window_and_goes_on_later)
 	close_line();
 }
 
-TEST(a_stream_by_satellite_keeps_4_mbit_per_s)
+TEST(a_stream_that_took_a_queue_for_distance_queues_under_2_s)
 {
-	open_line(1, 10 * MBIT, 600);
+	open_line(1, MBIT, 150);
+	line.senders[0].rtt_ms = 4000;
 	(void)run_line(10000);
-	assert_compare(run_line(10000).percent, >=, 40);
+	assert_compare(run_line(10000).queue_ms, <, 2000);
 	close_line();
 }
