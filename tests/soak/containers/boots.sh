@@ -88,6 +88,7 @@ plug_in() {
 	nsenter -t "$bridge" -n ip link set "vb-$1" up
 	PATIENCE=110 eventually on alpha "seedpeer-peer query ping --machine $1 --wait 3"
 	on "$1" '! cmp -s old-key /etc/seedpeer/key'
+	eventually on alpha 'seedpeer-deploy machines'
 }
 
 boot_with_a_late_network() {
@@ -108,7 +109,6 @@ boot_without_a_router() {
 	timed "the boot of $1 without a router, until post works" boot_and_post "$1"
 	on "$1" 'cmp /run/first-key old-key'
 	plug_in "$1"
-	eventually on "$1" 'systemctl is-system-running'
 }
 
 # repair_dpkg_in_a_shell: the daemon's restart hangs up on `dpkg -i`, but not on the repair.
