@@ -9,5 +9,8 @@
  * the shortest that some link has seen, which means that the uplink is not
  * congested. */
 bool hub_uplink_is_idle(struct hub *h, int fd);
+/* Returns the shortest round trip that TCP has seen on a link to a neighbor, or
+ * INT64_MAX if there is no link. */
+int64_t hub_nearest_ms(struct hub *h);
 
 #endif

@@ -13,6 +13,16 @@ TEST(only_a_distant_first_attempt_that_nobody_awaits_starts_as_a_batch)
 	assert_false(batching_starts_at_once(150, 0, true));
 }
 
+TEST(only_a_small_unthrottled_upload_far_from_all_neighbors_is_handed_over)
+{
+	assert_true(batching_hands_over(1, 10, 0));
+	assert_true(batching_hands_over(32768, 600, 0));
+	assert_false(batching_hands_over(32769, 600, 0));
+	assert_false(batching_hands_over(0, 600, 0));
+	assert_false(batching_hands_over(20000, 9, 0));
+	assert_false(batching_hands_over(20000, 600, 1000000));
+}
+
 /* Returns how many of 1,000 files are requested if every nth arrives. */
 static unsigned requested(unsigned nth)
 {
