@@ -712,6 +712,32 @@ TEST(the_test_of_an_address_ends_even_if_no_seed_answers_again)
 	fixture_free(f);
 }
 
+TEST(a_relayed_daemon_with_a_complete_table_asks_one_seed_for_addresses)
+{
+	for (int complete = 0; complete < 2; complete++) {
+		struct addr servers[] = { number_addr(1), number_addr(2) };
+		struct fixture *f =
+			node_at(relayed_addr(SELF), 3,
+				(struct node_options){ .values = true });
+		struct question asked[CONFIG_SEEDS_MAX];
+
+		node_values(f->node)->complete = complete;
+		start(f);
+		assert_int_equal(questions(f, asked), 2);
+		seed_lists(f, asked[0], servers, 2);
+		seed_lists(f, asked[1], servers, 2);
+		both_dials_succeed(f);
+		assert_true(tick_heard_until(f, EF_SEED, 70000));
+		assert_int_equal(effect_at(f, EF_SEED, 0)->seed.want, 32);
+		assert_int_equal(effect_at(f, EF_SEED, 1)->seed.want,
+				 complete ? 0 : 32);
+		assert_int_equal(questions(f, asked), 2);
+		seed_silent(f, asked[0]);
+		assert_int_equal(effect_one(f, EF_SEED)->seed.want, 32);
+		fixture_free(f);
+	}
+}
+
 TEST(former_neighbors_that_are_silent_delay_no_other_dial)
 {
 	struct known_peer known[] = { { number_addr(3), true },
