@@ -82,7 +82,8 @@ void outage_on_seed(struct step *s, const struct ev_seed *ev,
 		    bool knows_direct);
 void outage_link_up(struct step *s, uint8_t slot);
 /* On an edge, acknowledges the queued messages that its full member announces.
- * Nothing else can, because an edge sends no message. */
+ * Nothing else can, because an edge sends no message. Its sole link is
+ * `early` (struct feed), so checksums omit no stored run. */
 void outage_on_have(struct step *s, const struct range_list *ranges);
 void outage_on_view(struct step *s, uint8_t slot, const struct msg_view *m);
 /* Records that a neighbor is fetching old messages. That postpones pushing the
