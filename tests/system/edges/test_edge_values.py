@@ -245,6 +245,7 @@ def cut_off_with_another_shop(fleet):
     return alpha, shop, till
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("takes_key", ["reload", "restart"])
 def test_a_conversion_keeps_what_only_another_shop_has_acknowledged(net, takes_key):
     fleet = EdgeFleet(net)

@@ -113,6 +113,7 @@ def test_a_conversion_leaves_out_what_it_would_cut_off(net):
     assert "it is the host of a seed" in done.stderr and "it has no working agent" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_conversion_leaves_no_copy_of_a_private_key_that_the_shop_wrote(net):
     site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
