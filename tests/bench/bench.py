@@ -8,7 +8,7 @@ usage: bench.py --bin DIR --yards DIR [OPTION]...
   --rounds N        how often everything is measured; medians count (5)
   --quick           one round and small sizes: does it work?
   --only ROW,...    some groups of rows: {groups};
-                    library, long-line and traffic select all rows that begin so
+                    library, long-line, small and traffic select all rows that begin so
   --out DIR         for bench.json, bench.svg and bench.txt (build/bench)
   --against DIR     other programs, in turns with those of --bin: one more column
   --system NAME=COMMAND, --boot NAME=COMMAND
@@ -38,6 +38,7 @@ import distant_calls
 import distribution
 import durable
 import extras
+import interfaces
 import library
 import lockstep
 import logins
@@ -47,6 +48,7 @@ import readings
 import report
 import rows
 import shops
+import small_jobs
 import systems
 import thin_line
 import updates
@@ -63,9 +65,11 @@ EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal
           "files": distribution.files, "deploy": deployment.deploy,
           "shops": shops.shops, "costs": costs.costs, "updates": updates.updates,
           **long_line.ROWS, "posts": readings.posts, "post-backlog": readings.backlog,
-          "thin-line": thin_line.thin_line, "ssh": logins.ssh,
+          "thin-line": thin_line.thin_line, "ssh": logins.ssh, **small_jobs.ROWS,
+          "http": interfaces.http,
           **library.ROWS, **wire_bytes.ROWS}
-FAMILIES = {"library": library.ROWS, "long-line": long_line.ROWS, "traffic": wire_bytes.ROWS}
+FAMILIES = {"library": library.ROWS, "long-line": long_line.ROWS, "traffic": wire_bytes.ROWS,
+            "small": small_jobs.ROWS}
 
 
 def options(argv):

@@ -106,9 +106,9 @@ def in_sequence(cluster, _, count):
     return nanoseconds(cluster, [*cluster.program(0), "query", count // CALLS_SHARE]) / 1000
 
 
-def after_pause(cluster, given, _):
+def after_pause(cluster, given, _, pause_ms=PAUSE_MS):
     count = 1 if given.quick else PAUSES
-    return nanoseconds(cluster, [*cluster.program(0), "query", count, PAUSE_MS]) / 1000
+    return nanoseconds(cluster, [*cluster.program(0), "query", count, pause_ms]) / 1000
 
 
 def from_python(cluster, given, count):

@@ -55,10 +55,6 @@ class CostChain(Upload):
     def address(self, i: int) -> str:
         return "0.0.0.0"
 
-    def command(self, i: int | str, *options: str, program: str = "peer") -> list:
-        host = list(self.seeds).index(options[-1]) if program == "seed" else i
-        return [*self.hosts.prefix(host), self.programs / program, "-c", f"host{i}.ini", *options]
-
     def configure(self, i: int | str) -> None:
         super().configure(i)
         if self.work.full:

@@ -9,6 +9,7 @@ import os
 import subprocess
 import tempfile
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import calls
@@ -18,6 +19,8 @@ from library import package_flags
 
 ROUND_TRIP_MS, QUERIES = 150, 10
 SHOP, OFFICE = 0, 1
+LOADS = (*calls.QUERIES,
+         ("a query after 15 s / NATS", partial(calls.after_pause, pause_ms=15_000), None))
 
 
 class DistantCallers(calls.Callers):
@@ -78,7 +81,7 @@ def measure(system, given):
         hosts.delay_line(SHOP, ROUND_TRIP_MS / 2, 0)
         cluster.spawn([*cluster.program(OFFICE), "serve"])
         count = (2 if given.quick else QUERIES) * calls.CALLS_SHARE
-        return [load(cluster, given, count) / 1000 for _, load, _ in calls.QUERIES]
+        return [load(cluster, given, count) / 1000 for _, load, _ in LOADS]
 
 
 def query(given):
@@ -92,4 +95,4 @@ def query(given):
     results = {name: measure(system, given) for name, system in systems.items()}
     return [calls.row("distant-query", f"at {ROUND_TRIP_MS} ms, {title}", "ms",
                       {name: [figures[i]] for name, figures in results.items()})
-            for i, (title, _, _) in enumerate(calls.QUERIES)], results
+            for i, (title, _, _) in enumerate(LOADS)], results

@@ -37,8 +37,8 @@ class Upload(Daemons):
         return self.hosts.address(i)
 
     def command(self, i, *options, program="peer"):
-        return [*self.hosts.prefix(0 if program == "seed" else i),
-                *super().command(i, *options, program=program)]
+        host = list(self.seeds).index(options[-1]) if program == "seed" else i
+        return [*self.hosts.prefix(host), *super().command(i, *options, program=program)]
 
     def start(self):
         super().start()

@@ -2,6 +2,7 @@
 
 A server logs in to the distant machine of long_line.py. It is not the server with the seed, so the
 stream takes one more hop. The reference is plain ssh from that server, through a forwarded port.
+The copies are repeated on a line like a satellite's.
 """
 
 import shlex
@@ -14,17 +15,20 @@ from pathlib import Path
 
 from distant_calls import ROUND_TRIP_MS
 from distribution import configure_ssh, sshd_command
-from long_line import FAR, QUICK_DIVISOR, Figures, Ours, make_files, measure, run, timed
+from long_line import FAR, Bottleneck, Figures, Ours, make_files, measure, run, timed
 from network import Failed
 from readings import obstacle
 from rows import Bar, Row
 
 CALLER, MEGABYTES, LOGINS, KEYSTROKES = 1, 50, 5, 21
+SATELLITE, SATELLITE_MEGABYTES = Bottleneck(mbit=8, queue_ms=600, round_trip_ms=600), 10
 # Each figure has a title, a unit, and the largest ratio to plain ssh.
 FIGURES = {"prompt": ("to the prompt", "round trips", None),
            "echo": ("echo", "ms", 1.05),
            **{f"{way} {unit}": (f"scp {way} the machine", unit, limit)
-              for way in ("to", "from") for unit, limit in (("s", 1.1), ("MB", 1.03))}}
+              for way in ("to", "from") for unit, limit in (("s", 1.1), ("MB", 1.03))},
+           **{f"satellite {way} s": (f"scp {way} it at {SATELLITE.round_trip_ms} ms", "s", None)
+              for way in ("to", "from")}}
 
 
 class Relayed(Ours):
@@ -59,16 +63,26 @@ class Relayed(Ours):
         shell.communicate(b"\n\x04", timeout=60)
         return login["s"], echoes
 
-    def session(self, megabytes: int) -> Figures:
+    def start_sshd(self) -> None:
         # The plain ssh runs beside the daemons too, so that both carry their idle traffic.
         self.join()
         configure_ssh(self.directory, self.route())
         self.spawn([*self.hosts.prefix(FAR), *sshd_command()])
         self.wait(lambda: "Server listening" in self.errors.read_text(), "sshd")
+
+    def session(self, megabytes: int) -> Figures:
+        self.start_sshd()
         prompts = [self.type_keys(0)[0] for _ in range(LOGINS - 1)]
         prompt, echoes = self.type_keys(KEYSTROKES)
-        figures = {"prompt": statistics.median([*prompts, prompt]) * 1000 / ROUND_TRIP_MS,
-                   "echo": statistics.median(echoes) * 1000}
+        return {"prompt": statistics.median([*prompts, prompt]) * 1000 / ROUND_TRIP_MS,
+                "echo": statistics.median(echoes) * 1000, **self.copies(megabytes)}
+
+    def satellite_session(self, megabytes: int) -> Figures:
+        self.start_sshd()
+        return {f"satellite {name}": value for name, value in self.copies(megabytes).items()}
+
+    def copies(self, megabytes: int) -> Figures:
+        figures: Figures = {}
         source, = make_files(self.directory / "source", 1, megabytes * 10**6)
         copy = self.directory / "copy"
         for way, operands in ("to", (source, f"shop:{copy}")), ("from", (f"shop:{source}", copy)):
@@ -92,11 +106,12 @@ def ssh(given: Namespace) -> tuple[list[Row], dict]:
     # In a user namespace, sshd cannot switch to its unprivileged user.
     if reason or not shutil.which("sshd") or Path("/").owner() != "root":
         return [Row("ssh", "ssh", "", None, note=reason or "needs sshd, and root")], {}
-    megabytes = MEGABYTES // QUICK_DIVISOR if given.quick else MEGABYTES
+    near, far = (1, 1) if given.quick else (MEGABYTES, SATELLITE_MEGABYTES)
     ours, plain = [], []
     for _ in range(given.rounds):
-        ours.append(measure(Relayed, Relayed.session, megabytes, given))
-        plain.append(measure(Plain, Plain.session, megabytes, given))
+        for system, rounds in (Relayed, ours), (Plain, plain):
+            rounds.append(measure(system, system.session, near, given)
+                          | measure(system, system.satellite_session, far, given, SATELLITE))
     rows = [Row("ssh", f"ssh: {title} / plain ssh", unit, None,
                 bar=limit and Bar("ratio", "<=", limit), values=[one[name] for one in ours],
                 references=[one[name] for one in plain])

@@ -38,6 +38,7 @@ Figures = dict[str, float]  # by unit
 class Bottleneck(NamedTuple):
     mbit: int  # in each direction
     queue_ms: int  # a packet that would wait longer is dropped
+    round_trip_ms: int = ROUND_TRIP_MS
 
 
 LONG = Bottleneck(40, ROUND_TRIP_MS)
@@ -298,7 +299,7 @@ def measure(system: type, load: Callable[..., Figures], count: int, given: Names
             closing(system(Path(directory), hosts, given)) as cluster:
         rate = f"{line.mbit}mbit"
         hosts.limit_line(cluster.far, rate, rate, queue=line.mbit * 125 * line.queue_ms)
-        hosts.delay_line(cluster.far, ROUND_TRIP_MS / 2, 0)
+        hosts.delay_line(cluster.far, line.round_trip_ms / 2, 0)
         cluster.start()
         return load(cluster, count)
 

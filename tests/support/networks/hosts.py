@@ -323,6 +323,10 @@ class Hosts:
             f"rule add iif wire{i} lookup 100 priority 13"]))
         self._rules(f"iifname slow numgen random mod 100 < {loss_percent} counter drop;")
 
+    def change_delay(self, ms):
+        """Replaces the delay of delay_line, without breaking a connection."""
+        os.write(self.relay.stdin.fileno(), f"{ms}\n".encode())
+
     def move(self, i):
         """Gives host i another address. Packets for the old one are dropped silently."""
         old = self.address(i)
