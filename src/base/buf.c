@@ -476,11 +476,14 @@ void buf_escape_non_ascii(struct buf *b)
 	size_t copied = 0;
 
 	for (size_t i = 0; i < b->len; i++) {
-		size_t n = p[i] < 0x80 ? 0 : utf8_sequence(p + i, b->len - i);
-		unsigned code = p[i] & (0x7fU >> n);
+		unsigned code;
+		size_t n;
 
+		i += utf8_ascii_run(p + i, b->len - i);
+		n = utf8_sequence(p + i, b->len - i);
 		if (n == 0)
 			continue;
+		code = p[i] & (0x7fU >> n);
 		buf_add(&out, p + copied, i - copied);
 		for (copied = i + n; i + 1 < copied; i++)
 			code = code << 6 | (p[i + 1] & 0x3fU);

@@ -61,7 +61,7 @@ size_t utf8_shorten(char *text, size_t size)
 }
 
 /* Most text is ASCII: many bytes at a time. */
-static size_t ascii_bytes(const unsigned char *p, size_t n)
+size_t utf8_ascii_run(const unsigned char *p, size_t n)
 {
 	size_t i = 0;
 
@@ -88,7 +88,7 @@ bool utf8_valid(const void *bytes, size_t n)
 	size_t i = 0;
 
 	while (i < n) {
-		size_t len = p[i] < 0x80 ? ascii_bytes(p + i, n - i)
+		size_t len = p[i] < 0x80 ? utf8_ascii_run(p + i, n - i)
 					 : utf8_run(p + i, n - i);
 
 		if (len == 0)

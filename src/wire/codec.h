@@ -30,6 +30,10 @@ enum err MUST_CHECK codec_decode_frame(const struct frame_head *head,
  * looked at before. ERR_NOMEM. */
 enum err MUST_CHECK codec_open(const struct batch *b, uint64_t seq,
 			       struct message *out);
+/* Like codec_open, but may leave base64 undecoded. The data is then NULL, and
+ * its text is at `base64_at` in the frame. */
+enum err MUST_CHECK codec_skim(const struct batch *b, uint64_t seq,
+			       struct message *out);
 
 /* The user's bytes of a Message, where they stand or in m, which is to be cleared
  * afterwards. NULL: no memory. */

@@ -43,15 +43,21 @@ bool codec_read_time(struct opening *last, const struct batch *b, uint64_t seq,
 	return true;
 }
 
+enum err codec_skim(const struct batch *b, uint64_t seq, struct message *out)
+{
+	return codec_read_next(&(struct opening){ .skims = true },
+			       batch_body(b, seq), batch_body_bytes(b, seq),
+			       out)
+		       ? ERR_OK
+		       : codec_open(b, seq, out);
+}
+
 int64_t codec_read_ttl(const struct batch *b, uint64_t seq, int64_t *time_ms)
 {
 	int64_t ttl_ms;
 	struct message m;
 
-	if (!codec_read_next(&(struct opening){ .skims = true },
-			     batch_body(b, seq), batch_body_bytes(b, seq),
-			     &m) &&
-	    codec_open(b, seq, &m) != ERR_OK)
+	if (codec_skim(b, seq, &m) != ERR_OK)
 		return 0;
 	ttl_ms = m.message.ttl_ms;
 	*time_ms = m.message.time_ms;

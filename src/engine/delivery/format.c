@@ -8,12 +8,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void add_data(struct buf *b, const uint8_t *frame,
+		     const struct msg_message *m)
+{
+	if (m->data != nullptr) {
+		payload64_json(b, m->data, m->data_bytes, m->base64);
+		return;
+	}
+	buf_char(b, '"');
+	buf_add(b, frame + m->base64_at, payload64_size(m->data_bytes));
+	buf_str(b, "\",\"encoding\":\"base64\"");
+}
+
 void output_json(struct buf *b, const struct slice *one, int hops)
 {
 	const struct batch *of = one->batch;
 	struct message m;
 
-	if (codec_open(of, one->first, &m) != ERR_OK) {
+	if (codec_skim(of, one->first, &m) != ERR_OK) {
 		b->failed = true;
 		return;
 	}
@@ -30,8 +42,7 @@ void output_json(struct buf *b, const struct slice *one, int hops)
 		buf_char(b, ',');
 	}
 	buf_str(b, "\"data\":");
-	payload64_json(b, m.message.data, m.message.data_bytes,
-		       m.message.base64);
+	add_data(b, of->bytes + batch_item(of, one->first)->at, &m.message);
 	if (of->key[0] != '\0')
 		buf_fmt(b, ",\"origin_key\":\"%s\"", of->key);
 	if (m.message.topic.n > 0)

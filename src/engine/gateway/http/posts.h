@@ -57,5 +57,7 @@ void publish_queue_release(struct publish_item *p);
 /* Advances all queued messages. If it returns true, some remain: call it again
  * when the node or the journal changes, and several times a second. */
 bool publish_queue_step(struct publish_queue *s, bool stopping);
+/* Returns the number of messages that the worker has. */
+size_t publish_queue_count_publishing(const struct publish_queue *s);
 
 #endif
