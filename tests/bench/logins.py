@@ -66,6 +66,9 @@ class Relayed(Ours):
     def start_sshd(self) -> None:
         # The plain ssh runs beside the daemons too, so that both carry their idle traffic.
         self.join()
+        ping = self.command(CALLER, "query", "ping", "--machine", f"host{FAR}")
+        self.wait(lambda: subprocess.run(ping, cwd=self.directory, capture_output=True,
+                                         check=False).returncode == 0, "the relay", 0.5)
         configure_ssh(self.directory, self.route())
         self.spawn([*self.hosts.prefix(FAR), *sshd_command()])
         self.wait(lambda: "Server listening" in self.errors.read_text(), "sshd")
