@@ -255,6 +255,18 @@ TEST(json_can_be_rewritten_as_ascii)
 	buf_free(&b);
 }
 
+TEST(a_character_is_escaped_after_any_amount_of_ascii)
+{
+	for (int n = 0; n < 80; n++) {
+		SCOPED_BUF b = {}, want = {};
+
+		buf_fmt(&b, "%*s\xc3\xbc%*s", n, "", n, "");
+		buf_fmt(&want, "%*s\\u00fc%*s", n, "", n, "");
+		buf_escape_non_ascii(&b);
+		assert_holds(&b, buf_text(&want));
+	}
+}
+
 TEST(room_that_no_size_can_hold_is_refused)
 {
 	SCOPED_BUF b = {};

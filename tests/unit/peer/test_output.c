@@ -216,6 +216,8 @@ FIXTURE_TEST(a_message_is_one_line)
 		  "\"data\":\"say \\\"hi\\\"\\n\"}\n" },
 		{ "\xff\x00\xfe", 3, true, false,
 		  "\"data\":\"/wD+\",\"encoding\":\"base64\"}\n" },
+		{ "\xff\x00\xfe\x01", 4, true, false,
+		  "\"data\":\"/wD+AQ==\",\"encoding\":\"base64\"}\n" },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(cases); i++) {
