@@ -26,7 +26,7 @@
 #define IDLE_S 5U
 /* Idle timeout of a keep-alive connection whose client may be waiting for it to
  * close. The value is unusual so that it does not coincide with a periodic
- * POST. */
+ * request. */
 #define UNUSED_S 7U
 #define ACCEPT_BURST 16
 #define ACCEPT_PAUSE_MS 50
@@ -160,7 +160,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 
 /* Ends a request, and prepares a keep-alive connection for the next one. If the
  * client is known to reuse the connection, it gets no idle timeout, which could
- * coincide with the next POST; TCP keepalive detects a machine that is gone. */
+ * coincide with its next call; TCP keepalive detects a machine that is gone. */
 static void on_request_completed(void *ctx, struct MHD_Connection *connection,
 				 void **state,
 				 enum MHD_RequestTerminationCode code)

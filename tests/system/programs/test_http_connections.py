@@ -40,6 +40,26 @@ def test_a_connection_stays_open_only_on_request(link):
     assert not post(link, {"Connection": "close"})
 
 
+def test_values_share_a_connection_until_an_answer_has_no_length(link):
+    def call(method, path, body=None):
+        link.request(method, path, body, {**AUTH, "Connection": "keep-alive"})
+        with link.getresponse() as response:
+            assert response.status == 200
+            return response.read(), not response.will_close
+
+    assert call("PUT", "/v1/values/key", "one")[1]
+    first = link.sock
+    assert call("HEAD", "/v1/values/key") == (b"", True)
+    assert call("GET", "/v1/values/key") == (b"one", True)
+    assert call("DELETE", "/v1/values/key")[1]
+    assert call("GET", "/v1/values") == (b'{"values":[]}\n', True)
+    for i in range(20):
+        assert call("PUT", f"/v1/values/large{i}", "x" * 60000)[1]
+    assert link.sock is first
+    listed, kept = call("GET", "/v1/values")
+    assert listed.count(b'"large') == 20 and not kept
+
+
 @pytest.mark.slow
 def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
     assert post(link, {"Connection": "keep-alive"})
