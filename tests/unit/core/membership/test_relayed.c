@@ -719,7 +719,7 @@ TEST(a_relayed_daemon_with_a_complete_table_asks_one_seed_for_addresses)
 		struct fixture *f =
 			node_at(relayed_addr(SELF), 3,
 				(struct node_options){ .values = true });
-		struct question asked[CONFIG_SEEDS_MAX];
+		struct question asked[CONFIG_SEEDS_MAX] = {};
 
 		node_values(f->node)->complete = complete;
 		start(f);
