@@ -10,6 +10,10 @@
 /* A long line needs two round trips instead, but gets at most this time: a
  * stream that opens on a full line takes the line's queue for distance. */
 #define QUEUE_MAX_MS 1500
+/* Two round trips bring a stream up to speed, but would then queue a whole one.
+ * So each millisecond that data has lately queued takes this many off. At a
+ * round trip of 600 ms, that leaves a queue of about 200 ms. */
+#define QUEUED_WEIGHT 3
 /* Beyond that, all streams share DUPLEX_DATA_MAX, but each has this much. */
 #define SHARE_MIN 2048
 /* Less is confirmed only with the next ping, so a keystroke costs no extra
@@ -30,7 +34,9 @@ void duplex_free(struct duplex *d)
 
 static int64_t queue_ms(const struct duplex *d)
 {
-	return MAX(QUEUE_MS, MIN(2 * d->rtt_ms, QUEUE_MAX_MS));
+	int64_t ms = MIN(2 * d->rtt_ms, QUEUE_MAX_MS);
+
+	return MAX(QUEUE_MS, ms - QUEUED_WEIGHT * d->queued_ms);
 }
 
 /* Returns what `bytes` count for, given the time since the last confirmation.
@@ -42,10 +48,22 @@ static size_t discount(const struct duplex *d, int64_t now_ms, size_t bytes)
 	return (size_t)((int64_t)bytes * ms / (ms + now_ms - d->confirmed_ms));
 }
 
+static void time_confirmation(struct duplex *d, int64_t now_ms, size_t bytes)
+{
+	int64_t took_ms = now_ms - d->timed_ms;
+
+	if (d->timed_bytes > 0 && bytes >= d->timed_bytes) {
+		d->rtt_ms = MIN(d->rtt_ms, took_ms);
+		d->queued_ms = took_ms - d->rtt_ms;
+	}
+	d->timed_bytes -= MIN(bytes, d->timed_bytes);
+}
+
 /* The new bytes are discounted too. Otherwise the rare confirmations of many
  * streams on one slow line would pass for speed, and they would queue 3 s. */
 static void confirm(struct duplex *d, int64_t now_ms, size_t bytes)
 {
+	time_confirmation(d, now_ms, bytes);
 	d->under_way -= bytes;
 	d->recent = discount(d, now_ms, d->recent + bytes);
 	d->confirmed_ms = now_ms;
@@ -164,10 +182,15 @@ void duplex_say(struct duplex *d, int64_t now_ms, struct chunk c,
 	d->said_ms = now_ms;
 	if (c.kind == CHUNK_TAKEN)
 		d->taken -= c.number;
-	if (c.kind == CHUNK_DATA) {
-		d->under_way += c.number;
-		d->sent += c.number;
+	if (c.kind != CHUNK_DATA)
+		return;
+	/* A smaller chunk may be confirmed only with the next ping. */
+	if (d->timed_bytes == 0 && c.number >= TAKEN_MIN) {
+		d->timed_bytes = d->under_way + 1;
+		d->timed_ms = now_ms;
 	}
+	d->under_way += c.number;
+	d->sent += c.number;
 }
 
 bool duplex_is_whole(const struct duplex *d)

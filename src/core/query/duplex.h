@@ -50,8 +50,15 @@ struct duplex {
 	/* The totals of the data that was sent, and that the reader took. */
 	uint64_t sent, delivered;
 
-	/* The round trip to the other end, or 0. The owner sets it. */
+	/* The round trip to the other end, or 0. The owner sets it, and a
+	 * quicker confirmation lowers it. */
 	int64_t rtt_ms;
+	/* One chunk at a time is timed. It left at `timed_ms`, and confirming
+	 * `timed_bytes` more reaches it; 0 means that none is under way. */
+	int64_t timed_ms;
+	size_t timed_bytes;
+	/* By how much the last timed chunk has exceeded the round trip. */
+	int64_t queued_ms;
 	/* The data that was sent, and that no CHUNK_TAKEN has confirmed. */
 	size_t under_way;
 	/* The bytes that were confirmed lately, as of `confirmed_ms`. */

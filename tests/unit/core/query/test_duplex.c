@@ -240,8 +240,7 @@ TEST(streams_fill_a_line_but_not_its_queue)
 		int64_t mbits, round_trip_ms, queue_ms;
 	} rows[] = {
 		{ 1, 1, 20, 700 },   { 1, 1, 150, 600 },  { 15, 1, 20, 900 },
-		{ 15, 1, 150, 900 }, { 1, 40, 150, 100 }, { 4, 10, 300, 1000 },
-		{ 1, 10, 600, 300 }, { 15, 1, 600, 1000 },
+		{ 15, 1, 150, 900 }, { 1, 40, 150, 100 }, { 4, 10, 300, 900 },
 	};
 
 	EACH_ROW (i, rows) {
@@ -280,11 +279,27 @@ TEST(a_stalled_reader_holds_one_window_and_goes_on_later)
 	close_line();
 }
 
-TEST(a_stream_that_took_a_queue_for_distance_queues_under_2_s)
+TEST(streams_by_satellite_fill_the_line_within_6_s_and_queue_little)
+{
+	static const struct {
+		size_t streams;
+		int64_t mbits;
+	} rows[] = { { 1, 8 }, { 1, 1 }, { 15, 1 } };
+
+	EACH_ROW (i, rows) {
+		open_line(rows[i].streams, rows[i].mbits * MBIT, 600);
+		(void)run_line(6000);
+		assert_compare(run_line(6000).percent, >=, 93);
+		assert_compare(run_line(10000).queue_ms, <=, 450);
+		close_line();
+	}
+}
+
+TEST(a_stream_that_took_a_queue_for_distance_corrects_itself)
 {
 	open_line(1, MBIT, 150);
 	line.senders[0].rtt_ms = 4000;
 	(void)run_line(10000);
-	assert_compare(run_line(10000).queue_ms, <, 2000);
+	assert_compare(run_line(10000).queue_ms, <=, 600);
 	close_line();
 }
