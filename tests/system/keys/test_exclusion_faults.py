@@ -4,9 +4,11 @@ import re
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from deploy_fleet import SHORT_WAIT
+from deploy_operator import signal_family
 from exclusion import ExclusionSite
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES
@@ -40,6 +42,21 @@ def test_mistakes_and_missing_agents_are_refused(net):
     assert site.exclude("lost", "--force", wait=SHORT_WAIT).status == 1
     shop.start_agent()
     site.wait_applied(alpha, shop).expect("0 applied excluded applied")
+
+
+def test_a_rekey_waits_for_the_report_of_a_restarted_machine(net):
+    site = ExclusionSite(net, "alpha", "shop")
+    shop = site.hosts[1]
+    signal_family(shop.agent.pid, signal.SIGSTOP)
+    with ThreadPoolExecutor() as pool:
+        try:
+            shop.restart()
+            wait_until(lambda: site.machines().summary == "1 applied no-answer", 30)
+            command = pool.submit(site.rekey)
+            holds(lambda: not command.done(), 0.7)
+        finally:
+            signal_family(shop.agent.pid, signal.SIGCONT)
+    command.result().expect("0 applied applied")
 
 
 def test_a_daemon_that_cannot_forget_prevents_status_0(net):
