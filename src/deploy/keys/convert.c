@@ -190,39 +190,47 @@ void convert_announce(const struct inquiry *q, const struct key_notice *n)
 		warn_of_activity(f, n);
 }
 
-static bool is_new_edge_with_queue(const struct key_survey *s,
-				   const struct key_notice *n,
-				   const struct machine *m)
+/* Returns the report of a new edge, and an empty one for other machines. */
+static struct machine_report report_of_new_edge(const struct key_survey *s,
+						const struct key_notice *n,
+						const struct machine *m)
 {
-	struct machine_report r;
+	struct machine_report r = {};
 
-	return becomes_edge(n, m) && survey_read_report(s, m->about.name, &r) &&
-	       r.has_queue;
+	if (becomes_edge(n, m))
+		survey_read_report(s, m->about.name, &r);
+	return r;
 }
 
 const char *convert_find_queue(const struct key_survey *s,
 			       const struct key_notice *n)
 {
 	for (size_t i = 0; i < s->member_count; i++)
-		if (is_new_edge_with_queue(s, n, &s->members[i]))
+		if (report_of_new_edge(s, n, &s->members[i]).has_queue)
 			return s->members[i].about.name;
 	return nullptr;
 }
 
-bool convert_check_queues(const struct inquiry *q, const struct key_notice *n)
+bool convert_check_leftovers(const struct inquiry *q,
+			     const struct key_notice *n)
 {
 	struct key_survey s = inquiry_survey(q);
-	bool empty = true;
+	bool none = true;
 
 	for (size_t i = 0; i < s.member_count; i++) {
-		const char *name = s.members[i].about.name;
+		const struct machine *m = &s.members[i];
+		struct machine_report r = report_of_new_edge(&s, n, m);
 
-		if (!is_new_edge_with_queue(&s, n, &s.members[i]))
-			continue;
-		SAY("%s has queued messages, which an edge cannot deliver; it "
-		    "keeps them, and sends them after 'rekey --full %s'",
-		    name, name);
-		empty = false;
+		if (r.has_queue)
+			SAY("%s has queued messages, which an edge cannot "
+			    "deliver; it keeps them, and sends them after "
+			    "'rekey --full %s'",
+			    r.name, r.name);
+		if (r.has_dropped)
+			SAY("%s keeps writes in values.dropped, which may be "
+			    "secret and exist nowhere else; run 'doctor' there",
+			    r.name);
+		none &= !r.has_queue && !r.has_dropped;
 	}
-	return empty;
+	return none;
 }

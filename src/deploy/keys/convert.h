@@ -18,10 +18,11 @@ bool convert_choose(const struct inquiry *q, const struct arguments *a,
 /* Names the full members that `n` makes edges, and among them those whose
  * programs have published or written lately. */
 void convert_announce(const struct inquiry *q, const struct key_notice *n);
-/* After the change of the key, names the new edges that have messages which
- * they can no longer deliver. Returns whether there are none. */
-bool convert_check_queues(const struct inquiry *q, const struct key_notice *n);
-/* Returns the name of one such machine, or NULL. Prints nothing. */
+/* After the change of the key, names the new edges that have messages or
+ * writes which they can no longer deliver. Returns whether there are none. */
+bool convert_check_leftovers(const struct inquiry *q,
+			     const struct key_notice *n);
+/* Returns the name of a new edge with queued messages, or NULL. */
 const char *convert_find_queue(const struct key_survey *s,
 			       const struct key_notice *n);
 

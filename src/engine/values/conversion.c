@@ -93,17 +93,13 @@ static void log_erasure(struct values *v, const struct erasure *e)
 			 e->kept, state_path(v->dropped.state, DROPPED_FILE));
 }
 
-bool conversion_erase_foreign_keys(struct values *v)
+static bool erase_all_keys(struct values *v)
 {
 	struct hub *hub = v->me->hub;
-	struct value_table *t = hub_lock_values(hub);
-	bool more = t->has_foreign_keys;
 	struct erasure e = {};
 	enum err saved;
 
-	t->has_foreign_keys = false;
-	hub_unlock_values(hub);
-	while (more) {
+	for (bool more = true; more;) {
 		more = erase_next_keys(v, hub_lock_values(hub), &e);
 		hub_unlock_values(hub);
 	}
@@ -121,4 +117,25 @@ bool conversion_erase_foreign_keys(struct values *v)
 	if (v->me->begun)
 		hub_broadcast_values(hub);
 	return !e.short_of_memory;
+}
+
+bool conversion_erase_foreign_keys(struct values *v)
+{
+	struct value_table *t = hub_lock_values(v->me->hub);
+	bool done;
+
+	v->erasing = t->has_foreign_keys;
+	t->has_foreign_keys = false;
+	hub_unlock_values(v->me->hub);
+	done = !v->erasing || erase_all_keys(v);
+	v->erasing = false;
+	return done;
+}
+
+bool values_is_erasing(struct values *v)
+{
+	bool due = hub_lock_values(v->me->hub)->has_foreign_keys;
+
+	hub_unlock_values(v->me->hub);
+	return due || v->erasing;
 }

@@ -214,11 +214,16 @@ int console_check_owner(void *ctx, const struct prompt_request *q,
 int console_dropped_writes(void *ctx, const struct prompt_request *q,
 			   struct buf *b)
 {
-	const char *dir =
-		((struct peer *)ctx)->run.member.config->peer.state_dir;
+	const struct member *me = &((struct peer *)ctx)->run.member;
+	const char *dir = me->config->peer.state_dir;
+	int64_t deadline_ms = clock_ms() + WAIT_MS;
 	struct stat st;
 
 	(void)q;
+	/* The agent asks right after a conversion. */
+	while (me->values != nullptr && values_is_erasing(me->values) &&
+	       clock_ms() < deadline_ms)
+		poll(nullptr, 0, POLL_MS);
 	buf_fmt(b, "%s/" DROPPED_FILE, dir);
 	if (*dir == '\0' || stat(buf_said(b), &st) != 0)
 		buf_reset(b);

@@ -1,5 +1,6 @@
 """Edges get their own keys from notices, and running machines change their roles."""
 
+import contextlib
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -33,6 +34,20 @@ def wait_promotion(site, host):
     relayed whatever the test finds."""
     wait_address(site, host, edge_address(host.name).removesuffix("1") + str(host.port))
     wait_until(lambda: f"{host.listen} incarnation 1," in site.first.seed.log_path.read_text())
+
+
+@contextlib.contextmanager
+def overtaken_conversion(site, shop):
+    """Runs the block when only the server has its new key. Yields the future of `rekey`."""
+    signal_family(shop.agent.pid, signal.SIGSTOP)
+    with ThreadPoolExecutor() as pool:
+        try:
+            command = pool.submit(site.rekey, "--edge", "--machine", shop.name)
+            wait_until(lambda: site.first.key() != site.first_key
+                       and shop.status()["neighbors"] == 0)
+            yield command
+        finally:
+            signal_family(shop.agent.pid, signal.SIGCONT)
 
 
 def texts(host):
@@ -133,18 +148,23 @@ def test_a_conversion_leaves_no_copy_of_a_private_key_that_the_shop_wrote(net):
 
 
 @pytest.mark.slow
+def test_a_private_write_that_a_conversion_overtakes_is_reported_and_kept(net):
+    site = ExclusionSite(net, "alpha", "shop")
+    shop = site.hosts[1]
+    with overtaken_conversion(site, shop) as command:
+        shop.put("seedpeer.edge.till.pin", "secret")
+    assert "shop keeps writes in values.dropped" in command.result().expect(
+        "1 applied applied").stderr
+    assert "secret" in next(shop.directory.rglob("values.dropped")).read_text()
+
+
+@pytest.mark.slow
 def test_a_message_that_a_conversion_overtakes_is_reported_and_kept(net):
     site = ExclusionSite(net, "alpha", "shop")
     alpha, shop = site.hosts
-    signal_family(shop.agent.pid, signal.SIGSTOP)
-    with ThreadPoolExecutor() as pool:
-        try:
-            command = pool.submit(site.rekey, "--edge", "--machine", "shop")
-            wait_until(lambda: alpha.key() != site.first_key and shop.status()["neighbors"] == 0)
-            wait_until(lambda: shop.peer("send", "late", "--wait", "0.2")
-                       and shop.status()["unacknowledged"] > 0)
-        finally:
-            signal_family(shop.agent.pid, signal.SIGCONT)
+    with overtaken_conversion(site, shop) as command:
+        wait_until(lambda: shop.peer("send", "late", "--wait", "0.2")
+                   and shop.status()["unacknowledged"] > 0)
     assert "shop has queued messages" in command.result().expect("1 applied applied").stderr
     assert_roles(site, [shop])
 

@@ -356,16 +356,18 @@ TEST(a_report_keeps_each_of_its_words)
 {
 	struct member_key key = network_key('1');
 
-	for (unsigned bits = 0; bits < 32; bits++) {
-		struct machine_report r = { .serial = bits & 16,
+	for (unsigned bits = 0; bits < 64; bits++) {
+		struct machine_report r = { .serial = bits & 32,
 					    .forgets = bits & 1,
 					    .knows_edges = bits & 2,
 					    .runs_seed = bits & 4,
-					    .has_queue = bits & 8 };
+					    .has_queue = bits & 8,
+					    .has_dropped = bits & 16 };
 
 		r = parsed_report(r, &key, &key);
 		assert_int_equal(r.serial + r.forgets + 2U * r.knows_edges +
-					 4U * r.runs_seed + 8U * r.has_queue,
+					 4U * r.runs_seed + 8U * r.has_queue +
+					 16U * r.has_dropped,
 				 bits);
 	}
 }

@@ -38,6 +38,17 @@ static const char *status_command(const struct keystore *k, const char *kind)
 	return key_is_edge(&k->keys.v[0]) ? "status local" : "key-status";
 }
 
+/* The answer is a line with the path of values.dropped, or an empty one. */
+static bool has_dropped_writes(char *path)
+{
+	SCOPED_BUF answer = {};
+	int status = 0;
+
+	return control_call_within(path, "dropped-writes", ANSWER_MS, &status,
+				   &answer) == ERR_OK &&
+	       status == 0 && answer.len > 1;
+}
+
 /* Adds the daemon at socket `path` to *count, and returns whether it answers
  * with outdated keys. */
 static bool check_daemon_keys(const struct keystore *k, const char *kind,
@@ -55,6 +66,8 @@ static bool check_daemon_keys(const struct keystore *k, const char *kind,
 	count->current += current;
 	count->has_queue |=
 		answer_field(buf_said(&answer), "unacknowledged").number > 0;
+	count->has_dropped |= current && key_is_edge(&k->keys.v[0]) &&
+			      has_dropped_writes(path);
 	/* A refused connection means a stale socket of a killed daemon. */
 	count->other += !current && e != ERR_REFUSED;
 	if (e == ERR_OK && !current && remedy != REMEDY_NONE)

@@ -11,7 +11,7 @@ struct daemons {
 	size_t current; /* daemons with exactly the keys of the key file */
 	/* Daemons that have other keys, are too old or are silent. */
 	size_t other;
-	bool has_queue; /* see struct machine_report */
+	bool has_queue, has_dropped; /* see struct machine_report */
 };
 
 /* Counts the running daemons of a kind, "seed" or "peer". Those whose keys

@@ -137,6 +137,7 @@ static bool update_daemon_keys(struct keeper *k)
 		drop_excluded_from_seeds(s);
 	k->runs_seed = seeds.current > 0;
 	k->has_queue = peers.has_queue;
+	k->has_dropped = peers.has_dropped;
 	k->switching = ours && seeds.other > 0;
 	if (seeds.other + peers.other > 0)
 		return FAIL("a local daemon is silent, of an old release, or "
@@ -153,7 +154,8 @@ static void write_key_report(struct keeper *k)
 				    .serial = s->notice.head.serial,
 				    .knows_edges = true,
 				    .runs_seed = k->runs_seed,
-				    .has_queue = k->has_queue };
+				    .has_queue = k->has_queue,
+				    .has_dropped = k->has_dropped };
 
 	FORMAT(r.name, "%s", s->own.name);
 	FORMAT(r.key, "%s", s->own.public_key);

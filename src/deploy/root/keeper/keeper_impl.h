@@ -29,7 +29,8 @@ struct keeper {
 	/* The configuration folder loses its changes at each boot, so only the
 	 * signers in boot.signers will last. */
 	bool forgets;
-	bool runs_seed, has_queue; /* for the report, as of the last review */
+	/* For the report, as of the last review. */
+	bool runs_seed, has_queue, has_dropped;
 	struct mark_file boot;
 	int64_t poll_ms;
 	char warning[ERROR_MAX];
