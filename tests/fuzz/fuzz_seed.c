@@ -948,6 +948,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		run_job();
 	check_registry();
 	registry_free(world.seed.registry);
+	buf_free(&world.seed.heard.entries);
 	return 0;
 }
 
