@@ -40,3 +40,23 @@ def test_a_reload_waits_for_the_daemon(net, program):
     net.config.write_text(net.config.read_text() + "\n[http]\npublic = yes\n")  # needs a restart
     assert net.run("sh", "-c", script, env=env).returncode == 0
     assert marker.read_text() == ""
+
+
+def test_a_new_token_needs_a_restart(net):
+    def reload_with(text):
+        token.write_text(text)
+        marker.unlink()
+        daemon.send_signal(signal.SIGHUP)
+        wait_until(marker.exists)
+        return marker.read_text()
+
+    marker, token = net.directory / "loaded", net.directory / "token"
+    token.touch(0o600)
+    token.write_text("a" * 16)
+    net.set_up(1)
+    daemon = net.peer(settings={"http.listen": "127.0.0.1:0", "http.token_file": token.name},
+                      env={"RELOAD_MARKER": marker.name, "NOTIFY_SOCKET": "notify"})
+    wait_until(marker.exists)
+    assert reload_with("b" * 16) == ""
+    assert reload_with("short") == ""
+    assert reload_with("a" * 16 + "\n") == "complete\n"

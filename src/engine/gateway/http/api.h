@@ -23,6 +23,8 @@ struct api;
 				struct buf *why);
 /* Checks the token file without starting the API. */
 [[nodiscard]] enum err api_check(const struct config_http *c, struct buf *why);
+/* Returns whether the file no longer has the token that api_open has read. */
+bool api_has_outdated_token(const struct api *api);
 const struct http_api *api_handlers(struct api *api);
 /* Returns the number of open requests and streams. Any thread. */
 size_t api_count(const struct api *api);
