@@ -2,6 +2,7 @@
 
 #include "io/settings/options.h"
 
+#include "scarce.h"
 #include "test.h"
 
 #include <unistd.h>
@@ -115,6 +116,20 @@ TEST(only_a_file_that_is_taken_whole_is_all_in_effect)
 		(void)reload(files[i].text);
 		assert_int_equal(r.all_in_effect, files[i].all_in_effect);
 	}
+}
+
+TEST(a_change_that_finds_no_memory_is_not_in_effect)
+{
+	write_file("[seeds]\na=127.0.0.1:1\n[overlay]\nsample=5\n");
+	for (long n = 0, failures = 1; failures > 0; n++) {
+		reload_end(&r);
+		reload_init(&r, &options, fixed, foreign);
+		scarce_after(n, false);
+		(void)reload_read(&r, nullptr);
+		failures = scarce_end();
+		assert_true(!r.all_in_effect || r.now->overlay.sample == 5);
+	}
+	assert_true(r.all_in_effect);
 }
 
 TEST(history_takes_effect_even_at_its_default_value)
