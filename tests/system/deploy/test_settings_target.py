@@ -13,7 +13,8 @@ TARGET = (ROOT / "packaging/deploy/settings.target").read_text()
 SEED, PEER = "seedpeer-seed@one", "seedpeer-peer@any"
 SYSTEMCTL = """systemctl() {
     case $1 in
-    list-units) for unit in $UNITS; do echo "$unit.service loaded active running"; done ;;
+    list-units) echo "$*" | grep -Eq -e "--state=([a-z]+,)*${STATE-active}[, ]" || return 0
+        for unit in $UNITS; do echo "$unit.service loaded ${STATE-active}"; done ;;
     *) echo "$1 ${2%.service}"; [ "$1" != "$FAILING" ] ;;
     esac
 }"""
@@ -51,7 +52,8 @@ def test_a_file_beside_the_patterns_is_refused(tmp_path):
     ({}, {}, 0, "reload S, reload P"),
     ({f"loaded-{PEER}": ""}, {}, 0, "reload S, reload P, restart P"),
     ({f"loaded-{SEED}": ""}, {}, 0, "reload S, restart S, reload P"),
-    ({}, {"FAILING": "reload"}, 0, "reload S, restart S, reload P, restart P"),
+    *(({}, {"STATE": state, "FAILING": "reload"}, 0, "reload S, restart S, reload P, restart P")
+      for state in ("active", "activating", "failed")),
     ({f"loaded-{SEED}": ""}, {"FAILING": "restart"}, 1, "reload S, restart S"),
     ({}, {"UNITS": "", "FAILING": "reload"}, 0, "reload P, restart P"),
     ({".a.sh": "echo script"}, {}, 0, "script, reload S, restart P"),

@@ -37,9 +37,11 @@ def test_a_reload_waits_for_the_daemon(net, program):
         daemon.send_signal(signal.SIGCONT)
     assert reload.wait(10) == 0
     assert marker.read_text() == "complete\n"
-    net.config.write_text(net.config.read_text() + "\n[http]\npublic = yes\n")  # needs a restart
-    assert net.run("sh", "-c", script, env=env).returncode == 0
-    assert marker.read_text() == ""
+    # The first setting needs a restart, and a later change must not hide that.
+    for setting in "[http]\npublic = yes", "[http]\nqueries = yes":
+        net.config.write_text(f"{net.config.read_text()}\n{setting}\n")
+        assert net.run("sh", "-c", script, env=env).returncode == 0
+        assert marker.read_text() == ""
 
 
 def test_a_new_token_needs_a_restart(net):
