@@ -9,6 +9,8 @@ import pytest
 from machine_helpers import gather, machine, switch_off
 from net import PEER, Terminal, wait_until
 
+DAY_MS = 24 * 3600 * 1000
+
 
 def version(net):
     return re.search(r"\d+\.\d+\.\d+", net.run(PEER, "--version").stdout.decode())[0]
@@ -53,7 +55,7 @@ def test_a_terminal_and_json_show_versions_and_the_last_contact(net):
             assert screen.process.wait() == 0
 
 
-def test_the_time_is_the_latest_of_the_seeds_and_needs_half_of_them(net):
+def test_the_time_is_the_latest_of_the_seeds_and_needs_a_majority(net):
     seeds = net.start_seeds(3)
     a, b = gather(net, machine(net, "a"), machine(net, "b"))
     switch_off(net, b)
@@ -69,6 +71,39 @@ def test_the_time_is_the_latest_of_the_seeds_and_needs_half_of_them(net):
     wait_until(lambda: shown_time(a) == latest)
     seeds[2].kill()
     assert shown_time(a) is None
+
+
+def restart_with_times(net, seed, times, end="end\n"):
+    """Restarts the first seed with a file of these names and times."""
+    assert seed.ends() == 0
+    path = net.directory / "state/seed-node1/heard"
+    head = path.read_text().splitlines(keepends=True)[:2]
+    lines = [f"127.0.0.1:9 {time_ms} {name}\n" for name, time_ms in times.items()]
+    path.write_text("".join([*head, *lines, end]))
+    return net.seed(0)
+
+
+def test_one_of_two_seeds_does_not_decide_the_time(net):
+    first, second = net.start_seeds(2, seed__state_dir="state")
+    a, b = gather(net, machine(net, "a"), machine(net, "b"))
+    switch_off(net, b)
+    restart_with_times(net, first, {"b": now_ms() - DAY_MS})
+    wait_until(lambda: shown_time(a) == heard(second)["b"])
+    second.kill()
+    assert shown_time(a) is None
+
+
+def test_the_time_may_be_on_a_later_page_but_not_in_the_future_or_on_a_torn_line(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    a, z = gather(net, machine(net, "a"), machine(net, "z"))
+    switch_off(net, z)
+    seed = restart_with_times(net, seed, {f"m{i}": 1 for i in range(600)} | {"z": DAY_MS})
+    wait_until(lambda: shown_time(a) == DAY_MS)
+    seed = restart_with_times(net, seed, {"z": now_ms() + DAY_MS})
+    wait_until(lambda: net.known() == {a.listen})
+    assert shown_time(a) is None
+    seed = restart_with_times(net, seed, {}, end="127.0.0.1:9 17 z")
+    assert "z" not in heard(seed) and (net.directory / "state/seed-node1/heard.bad").exists()
 
 
 @pytest.mark.sanitize
