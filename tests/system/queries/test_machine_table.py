@@ -106,6 +106,21 @@ def test_the_time_may_be_on_a_later_page_but_not_in_the_future_or_on_a_torn_line
     assert "z" not in heard(seed) and (net.directory / "state/seed-node1/heard.bad").exists()
 
 
+def test_the_time_follows_a_daemon_without_a_journal_but_no_pipeline_of_its_name(net):
+    seed, = net.start_seeds(1)
+    a, b = gather(net, machine(net, "a"), machine(net, "b"))
+    switch_off(net, b)
+    first_ms = shown_time(a)
+    b.set(store__persist="no")
+    b.up()
+    wait_until(lambda: b.listen in net.known())
+    switch_off(net, b)
+    last_ms = shown_time(a)
+    assert last_ms > first_ms
+    net.fake().register(seed.address, about="b")
+    assert heard(seed)["b"] == last_ms
+
+
 @pytest.mark.sanitize
 def test_a_seed_saves_the_times_but_not_at_each_renewal(net):
     def renew():
