@@ -148,4 +148,4 @@ def test_a_seed_saves_the_times_but_not_at_each_renewal(net):
     assert heard(seed) == {"shop": last_ms}
     client.request(seed.address, "Get Peer List", after=0, forget="shop")
     assert heard(seed) == {}
-    wait_until(lambda: "shop" not in path.read_text())
+    assert seed.ends() == 0 and "shop" not in path.read_text()

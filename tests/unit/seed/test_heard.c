@@ -68,11 +68,10 @@ HEARD_TEST(forget_removes_only_that_name)
 	put("ab", 2);
 	put("c", 3);
 	heard_forget(&heard, "b");
-	assert_int_equal(heard.forgotten, 0);
 	heard_forget(&heard, "a");
 	heard_forget(&heard, "c");
 	expect("ab=2 ");
-	assert_int_equal(heard.forgotten, 2);
+	assert_int_equal(heard.changes, 5);
 }
 
 HEARD_TEST(pages_end_with_the_last_machine)
