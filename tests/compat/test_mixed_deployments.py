@@ -143,6 +143,17 @@ def test_the_progress_of_a_released_agent_extends_the_wait(net, released):
     fleet.push(fleet.target("app"), source, "--machine=b", "--wait", 10 * SLOW).expect("0 applied")
 
 
+def test_old_shops_that_are_relayed_or_off_do_not_prevent_a_conversion(net, released):
+    site = ExclusionSite(net, "alpha", "off", "shop", start=False)
+    _, off, shop = site.hosts
+    for old in off, site.add("relayed", store__use_relay="yes"):
+        old.deploy_program = str(released / "bin/deploy")
+    site.boot()
+    site.power_off(off)
+    site.rekey("--edge", "--machine", "shop").expect("1 applied absent applied applied")
+    assert " edge shop " in shop.key()
+
+
 def test_an_old_agent_stays_a_full_member_and_drafts_no_notice_beside_an_edge(net, released):
     site = ExclusionSite(net, "alpha", "old", "shop", start=False)
     alpha, old, shop = site.hosts

@@ -148,6 +148,22 @@ def test_a_conversion_leaves_no_copy_of_a_private_key_that_the_shop_wrote(net):
 
 
 @pytest.mark.slow
+def test_a_conversion_waits_until_the_server_has_announced_the_last_messages(net):
+    site = ExclusionSite(net, "alpha", "shop")
+    alpha, shop = site.hosts
+    assert shop.peer("send", "arrived").returncode == 0
+    wait_until(lambda: texts(alpha))
+    with overtaken_conversion(site, shop) as command:
+        alpha.process.send_signal(signal.SIGSTOP)
+        try:
+            signal_family(shop.agent.pid, signal.SIGCONT)
+            wait_until(lambda: " queued " in (shop.get("seedpeer.deploy.machine.shop") or ""))
+        finally:
+            alpha.process.send_signal(signal.SIGCONT)
+    command.result().expect("0 applied applied")
+
+
+@pytest.mark.slow
 def test_a_private_write_that_a_conversion_overtakes_is_reported_and_kept(net):
     site = ExclusionSite(net, "alpha", "shop")
     shop = site.hosts[1]

@@ -203,6 +203,34 @@ TEST(what_only_another_shop_has_is_queued_while_the_daemon_is_an_edge)
 	fixture_free(f);
 }
 
+static void hear_have(struct fixture *f, struct range r)
+{
+	hear(f, 0,
+	     &(struct message){ .type = MSG_HAVE, .have.ranges = { &r, 1 } });
+}
+
+TEST(an_edge_keeps_a_message_that_its_full_member_skips)
+{
+	struct fixture *f = daemon_of(RELAYED);
+	struct identity run = *node_self(f->node);
+	struct effect dial;
+
+	sell(f, 3);
+	play(f, "0 drops");
+	become_edge(f);
+	step(f, &(struct event){ EV_DIAL, .dial = number_addr(OUTSIDE) });
+	dial = *effect_one(f, EF_DIAL);
+	dial_replies(f, dial.dial.id,
+		     &(struct msg_peer_reply){
+			     PEER_ACCEPTED, number_id(OUTSIDE), LINK_OFFERS });
+	hear_have(f, (struct range){ .run = run, .first = 1, .last = 1 });
+	hear_have(f, (struct range){ .run = run, .first = 3, .last = 3 });
+	assert_queued(f, 2);
+	hear_have(f, (struct range){ .run = run, .first = 1, .last = 3 });
+	assert_queued(f, 0);
+	fixture_free(f);
+}
+
 /* A seed that refuses the old key is no outage for a direct member. */
 TEST(a_direct_neighbor_may_be_a_shop_too_however_late_the_new_key_comes)
 {
