@@ -1,5 +1,6 @@
 """`connect` joins stdin and stdout to a service that another machine lists."""
 
+import fcntl
 import json
 import os
 import pty
@@ -12,6 +13,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from subprocess import PIPE
 
 import client
 import noise
@@ -203,6 +205,40 @@ def test_a_stream_is_cut_after_its_service_has_gone_but_not_after_its_output(net
         assert abandoned.wait() == 69
         shop.process.wait_log("; cut: the service has closed early")
         end_stream(listened, listener)
+
+
+def test_a_slow_reader_gets_all_that_a_service_wrote_before_it_went(net):
+    with tempfile.TemporaryDirectory(dir="/tmp") as short, \
+            ListedService(socket.create_server(f"{short}/tty", family=socket.AF_UNIX)) as service:
+        start_seeds(net)
+        shop, clock = machine(net, "shop", queries__tty=service.entry), ShiftedClock(net.directory)
+        shop.env = clock.env
+        office, _ = gather(net, machine(net, "office"), shop)
+        keyboard, terminal = pty.openpty()
+
+        def start_unread(stdin, size):
+            shown, stdout = os.pipe()
+            fcntl.fcntl(stdout, fcntl.F_SETPIPE_SZ, 4096)
+            command = start_stream(office, stdin=stdin, stdout=stdout)
+            os.close(stdout)
+            with service.accept() as sock:
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, size)
+                sock.sendall(BULK[:size])
+            return command, open(shown, "rb"), BULK[:size]
+
+        # The first output fits into the command's buffers, and the second waits in the daemon.
+        streams = [start_unread(terminal, 80_000)]
+        shop.process.wait_log("80000 out, .*; ended")
+        streams.append(start_unread(PIPE, 400_000))
+        clock.skip(11)
+        for command, shown, written in streams:
+            with shown:
+                assert shown.read() == written
+            if command.popen.stdin:
+                command.popen.stdin.close()
+            assert command.wait() == 0, command.err()
+        os.close(keyboard)
+        os.close(terminal)
 
 
 def test_stdin_and_stdout_may_be_non_blocking(net, service):

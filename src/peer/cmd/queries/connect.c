@@ -49,12 +49,25 @@ static bool should_retry(int fd, short events)
 	return true;
 }
 
+/* At a terminal, returns 0 also once the end of the output has arrived. A slow
+ * reader may take longer for the rest than the other end waits for the input.
+ */
+static ssize_t read_input(char b[BUFFER_BYTES])
+{
+	struct pollfd fds[] = { { STDIN_FILENO, POLLIN, 0 },
+				{ stream, POLLRDHUP, 0 } };
+
+	if (isatty(STDIN_FILENO) && poll(fds, 2, -1) < 0)
+		return -1;
+	return fds[1].revents != 0 ? 0 : read(STDIN_FILENO, b, BUFFER_BYTES);
+}
+
 static void *copy_input(void *unused)
 {
 	char b[BUFFER_BYTES];
 	ssize_t n;
 
-	while ((n = read(STDIN_FILENO, b, sizeof b)) != 0) {
+	while ((n = read_input(b)) != 0) {
 		if (n < 0 && !should_retry(STDIN_FILENO, POLLIN)) {
 			complain("peer: cannot read stdin: %s\n",
 				 strerror(errno));
@@ -112,7 +125,7 @@ static int copy_both_ways(void)
 		complain("peer: cannot write to stdout: %s\n", strerror(errno));
 		return EXIT_OUTPUT;
 	}
-	if (isatty(STDIN_FILENO))
+	if (isatty(STDIN_FILENO)) /* `input` may be stuck in read or send */
 		end_input();
 	return EXIT_DONE;
 }
