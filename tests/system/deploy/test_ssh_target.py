@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 from build_helpers import ROOT, once
+from name_server import MOUNT
 from net import PEER
 
 pytestmark = [once]
@@ -64,7 +65,8 @@ def shop(tmp_path):
 
 
 def test_keys_work_as_editors_save_them_and_host_keys_are_made_once(shop):
-    lines = ["# the team", "", f"no-pty {shop.ann}", shop.bob]
+    lines = ["# the team", "", f"no-pty {shop.ann}", shop.bob,
+             rf'restrict,command="echo \"a, b\"",X11-forwarding {shop.bob}']
     for mark, end in ("", "\n"), ("\ufeff", "\r\n"), ("", "\r"):
         done = shop.prepare("".join(f"{mark}{line}{end}" for line in lines))
         assert done.returncode == 0, done.stdout
@@ -78,6 +80,8 @@ def test_a_list_that_would_deny_a_key_is_refused(shop):
             ("# nobody\n", "utf-8", "has no public key"),
             (f"{shop.ann}\n\n{shop.bob[:50]}", "utf-8", "line 3 of the keys is no public key"),
             (f"{shop.ann}{shop.bob}\n", "utf-8", "line 1 of the keys has two keys"),
+            (f"ann: {shop.ann}\n", "utf-8", "line 1 of the keys has an unknown option"),
+            (f"restrict,nopty {shop.ann}\n", "utf-8", "line 1 of the keys has an unknown option"),
             (f"{shop.ann}\n", "utf-16", "UTF-16")]:
         done = shop.prepare(keys, encoding)
         assert done.returncode == 1 and cause in done.stdout, done.stdout
@@ -108,3 +112,35 @@ def test_the_script_still_works_in_a_folder_of_settings(shop):
     shop.write("etc/seedpeer/config.ini.d/.ssh-keys", f"{shop.ann}\n")
     assert shop.run("sh -e usr/share/seedpeer/sshd.sh").returncode == 0
     assert shop.has_started_sshd()
+
+
+def run_unshared(options, *command, **how):
+    if subprocess.run(["unshare", options, "true"], check=False).returncode != 0:
+        pytest.skip("cannot make namespaces here")
+    return subprocess.run(["unshare", options, *command], stdout=subprocess.PIPE, text=True,
+                          timeout=60, check=True, **how).stdout
+
+
+@pytest.mark.skipif(not os.path.exists("/usr/sbin/sshd"), reason="needs sshd")
+def test_sshd_admits_only_keys_of_root_takes_the_locale_and_probes_its_client(shop):
+    # For root, sshd would demand /run/sshd; in a user namespace it is nobody.
+    settings = run_unshared("-U", "/usr/sbin/sshd", "-T", "-h", shop.root / "ann",
+                            "-f", ROOT / "packaging/systemd/seedpeer_config").splitlines()
+    assert {"authenticationmethods publickey", "allowusers root", "acceptenv LANG",
+            "acceptenv LC_*", "clientaliveinterval 30"} <= set(settings)
+
+
+@pytest.mark.skipif(not shutil.which("ip"), reason="needs ip")
+def test_a_login_asks_no_name_server_for_its_client(tmp_path):
+    unit = (ROOT / "packaging/systemd/seedpeer-ssh@.service").read_text()
+    aliases = re.search(r"(?m)^Environment=HOSTALIASES=/usr/share/seedpeer/(.*)", unit)[1]
+    (tmp_path / "resolv.conf").write_text("nameserver 127.0.0.1\nsearch shop.test\n")
+    (tmp_path / "nsswitch.conf").write_text("hosts: dns\n")
+
+    def count_questions(name):
+        script = (f"ip link set lo up; getent ahosts {name};"
+                  "awk '/^Udp: [0-9]/ { print $5 }' /proc/net/snmp")  # OutDatagrams
+        env = {**os.environ, "HOSTALIASES": str(ROOT / "packaging/deploy" / aliases)}
+        return int(run_unshared("-rmn", "sh", "-ec", MOUNT, tmp_path, "sh", "-c", script, env=env))
+
+    assert count_questions("UNKNOWN") == 0 < count_questions("other")
