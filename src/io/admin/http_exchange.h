@@ -12,7 +12,7 @@
 /* The keep-alive state that all connections of a server share. */
 struct http_kept {
 	size_t count; /* The number of connections kept open after an answer. */
-	int64_t answered_ms; /* When the API last answered with success. */
+	int64_t posted_ms; /* When the last successful POST was answered. */
 };
 
 struct http_exchange {

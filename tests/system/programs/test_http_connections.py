@@ -77,6 +77,25 @@ def test_a_pooling_library_keeps_its_connection_only_in_a_burst(api, link):
     assert not any(post(link, {**agent, "Connection": "close"}) for _ in range(5))
 
 
+def test_only_posts_make_a_burst(api, link):
+    agent = {"User-Agent": "poller"}
+    api.call("PUT", "/v1/values/key", "one")
+    assert not post(link, agent)
+    for _ in range(5):
+        api.post("x")
+        link.request("GET", "/v1/values/key", None, {**AUTH, **agent})
+        with link.getresponse() as response:
+            assert response.read() == b"one" and response.will_close
+
+
+@pytest.mark.parametrize("path, status", [("/v1/values", 401), ("/healthz", 200)])
+def test_a_kept_connection_ends_without_the_token(link, path, status):
+    assert post(link, {"Connection": "keep-alive"})
+    link.request("GET", path, None, {"Connection": "keep-alive"})
+    with link.getresponse() as response:
+        assert response.status == status and response.will_close
+
+
 @pytest.mark.parametrize("header", ["User-Agent: script", "Accept-Encoding: identity"])
 def test_a_script_can_read_to_the_end(api, header):
     request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\n{header}\r\n"
