@@ -88,12 +88,14 @@ def test_only_posts_make_a_burst(api, link):
             assert response.read() == b"one" and response.will_close
 
 
-@pytest.mark.parametrize("path, status", [("/v1/values", 401), ("/healthz", 200)])
-def test_a_kept_connection_ends_without_the_token(link, path, status):
+@pytest.mark.parametrize("path, token, status", [
+    ("/v1/values", {}, 401), ("/v1/values/none", AUTH, 404), ("/healthz", {}, 200),
+    (MESSAGES, AUTH, 200)])
+def test_errors_pages_and_streams_end_a_kept_connection(link, path, token, status):
     assert post(link, {"Connection": "keep-alive"})
-    link.request("GET", path, None, {"Connection": "keep-alive"})
+    link.request("GET", path, None, {**token, "Connection": "keep-alive"})
     with link.getresponse() as response:
-        assert response.status == status and response.will_close
+        assert (response.status, response.getheader("Connection")) == (status, "close")
 
 
 @pytest.mark.parametrize("header", ["User-Agent: script", "Accept-Encoding: identity"])
@@ -178,6 +180,18 @@ def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(net, clock
         is_open = server_socket(api, sock)
         clock(0)  # now the next heartbeat is an hour away
     wait_until(lambda: not is_open())
+    clock(0, uptime=3600)
+
+
+def test_a_message_wakes_an_idle_stream(net, clock):
+    net.start_seeds(1)
+    api = ApiHost(net)
+    api.env = clock.env
+    clock(0, uptime=3600)
+    with idle_stream(api.up(), MESSAGES) as (stream, _):
+        clock(0)  # now the next periodic poll is an hour away
+        api.send(["news"])
+        assert stream.next()["data"] == "news"
     clock(0, uptime=3600)
 
 

@@ -240,6 +240,24 @@ FIXTURE_TEST(a_message_is_one_line)
 	}
 }
 
+FIXTURE_TEST(a_frame_may_have_its_fields_in_any_order)
+{
+	static const char usual[] = "\"seq\":9,\"time\":1000",
+			  other[] = "\"time\":1000,\"seq\":9";
+	struct batch *m = message(f, 9, "\xff\x00\xfe", 3);
+	struct slice v = batch_all(m);
+	SCOPED_BUF b = {};
+	void *at = (void *)memmem(batch_body(m, 9), batch_body_bytes(m, 9),
+				  usual, strlen(usual));
+
+	assert_non_null(at);
+	memcpy(at, other, strlen(other));
+	output_format(&b, &v, true, false);
+	assert_non_null(buf_text(&b));
+	assert_non_null(strstr(buf_text(&b), "\"data\":\"/wD+\",\"encoding\""));
+	batch_release(m);
+}
+
 FIXTURE_TEST(a_message_larger_than_the_queue_is_printed)
 {
 	static char text[200001], got[200002];
