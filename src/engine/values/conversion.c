@@ -134,7 +134,9 @@ bool conversion_erase_foreign_keys(struct values *v)
 
 bool values_is_erasing(struct values *v)
 {
-	bool due = hub_lock_values(v->me->hub)->has_foreign_keys;
+	bool has_edge_key = keys_are_edge(v->me->to_peers.keys);
+	const struct value_table *t = hub_lock_values(v->me->hub);
+	bool due = t->has_foreign_keys || (has_edge_key && !t->on_edge);
 
 	hub_unlock_values(v->me->hub);
 	return due || v->erasing;

@@ -80,6 +80,9 @@ void backup_fill_view(const struct step *s, const struct msg_look *m,
 void outage_start(struct step *s, bool knows_direct);
 void outage_on_seed(struct step *s, const struct ev_seed *ev,
 		    bool knows_direct);
+/* Queues recent messages again if the daemon has become an edge. It must run in
+ * that very step, because the agent then reports whether there is a queue. */
+void outage_follow_role(struct step *s);
 void outage_link_up(struct step *s, uint8_t slot);
 /* On an edge, acknowledges the queued messages that its full member announces.
  * Nothing else can, because an edge sends no message. Its sole link is

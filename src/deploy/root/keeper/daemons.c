@@ -30,23 +30,23 @@ static void restart_services(const char *kind)
 		SAY("cannot restart %s: %s", units, error_text());
 }
 
-/* A peer's full `status` might connect to every member. */
-static const char *status_command(const struct keystore *k, const char *kind)
+/* Asks an edge's daemon what it cannot deliver. The first answer is a line with
+ * the path of values.dropped, or an empty one. It comes once the change of role
+ * is complete, so only a status after it has the whole queue. */
+static enum err check_leftovers(char *path, struct daemons *count)
 {
-	if (strcmp(kind, "peer") != 0)
-		return "status";
-	return key_is_edge(&k->keys.v[0]) ? "status local" : "key-status";
-}
-
-/* The answer is a line with the path of values.dropped, or an empty one. */
-static bool has_dropped_writes(char *path)
-{
-	SCOPED_BUF answer = {};
+	SCOPED_BUF dropped = {}, answer = {};
 	int status = 0;
+	enum err e = control_call_within(path, "dropped-writes", ANSWER_MS,
+					 &status, &dropped);
 
-	return control_call_within(path, "dropped-writes", ANSWER_MS, &status,
-				   &answer) == ERR_OK &&
-	       status == 0 && answer.len > 1;
+	count->has_dropped |= e == ERR_OK && status == 0 && dropped.len > 1;
+	if (e == ERR_OK)
+		e = control_call_within(path, "status local", ANSWER_MS,
+					&status, &answer);
+	count->has_queue |=
+		answer_field(buf_said(&answer), "unacknowledged").number > 0;
+	return e;
 }
 
 /* Adds the daemon at socket `path` to *count, and returns whether it answers
@@ -55,7 +55,9 @@ static bool check_daemon_keys(const struct keystore *k, const char *kind,
 			      char *path, enum remedy remedy,
 			      struct daemons *count)
 {
-	const char *command = status_command(k, kind);
+	/* A peer's full `status` might connect to every member. */
+	const char *command =
+		strcmp(kind, "peer") == 0 ? "key-status" : "status";
 	SCOPED_BUF answer = {};
 	int status = 0;
 	enum err e =
@@ -63,11 +65,11 @@ static bool check_daemon_keys(const struct keystore *k, const char *kind,
 	bool current = e == ERR_OK && status == 0 &&
 		       report_status_matches_keys(buf_said(&answer), &k->keys);
 
+	if (current && key_is_edge(&k->keys.v[0])) {
+		e = check_leftovers(path, count);
+		current = e == ERR_OK;
+	}
 	count->current += current;
-	count->has_queue |=
-		answer_field(buf_said(&answer), "unacknowledged").number > 0;
-	count->has_dropped |= current && key_is_edge(&k->keys.v[0]) &&
-			      has_dropped_writes(path);
 	/* A refused connection means a stale socket of a killed daemon. */
 	count->other += !current && e != ERR_REFUSED;
 	if (e == ERR_OK && !current && remedy != REMEDY_NONE)

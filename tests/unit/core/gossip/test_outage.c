@@ -218,6 +218,7 @@ TEST(an_edge_keeps_a_message_that_its_full_member_skips)
 	sell(f, 3);
 	play(f, "0 drops");
 	become_edge(f);
+	assert_queued(f, 3);
 	step(f, &(struct event){ EV_DIAL, .dial = number_addr(OUTSIDE) });
 	dial = *effect_one(f, EF_DIAL);
 	dial_replies(f, dial.dial.id,
