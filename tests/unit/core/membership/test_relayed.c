@@ -712,28 +712,56 @@ TEST(the_test_of_an_address_ends_even_if_no_seed_answers_again)
 	fixture_free(f);
 }
 
-TEST(a_relayed_daemon_with_a_complete_table_asks_one_seed_for_addresses)
+/* Returns a daemon with all its links, which has just begun a renewal. */
+static struct fixture *renewing_daemon(bool is_relayed, bool is_complete,
+				       bool has_value_link)
 {
-	for (int complete = 0; complete < 2; complete++) {
-		struct addr servers[] = { number_addr(1), number_addr(2) };
-		struct fixture *f =
-			node_at(relayed_addr(SELF), 3,
-				(struct node_options){ .values = true });
-		struct question asked[CONFIG_SEEDS_MAX] = {};
+	struct addr servers[] = { number_addr(1), number_addr(2) };
+	struct fixture *f =
+		node_at(is_relayed ? relayed_addr(SELF) : number_addr(SELF), 3,
+			(struct node_options){ .values = true });
+	struct question asked[CONFIG_SEEDS_MAX];
 
-		node_values(f->node)->complete = complete;
-		start(f);
-		assert_int_equal(questions(f, asked), 2);
-		seed_lists(f, asked[0], servers, 2);
-		seed_lists(f, asked[1], servers, 2);
-		both_dials_succeed(f);
-		assert_true(tick_heard_until(f, EF_SEED, 70000));
+	f->config.overlay.dials = is_relayed ? 4 : 2;
+	node_values(f->node)->complete = is_complete;
+	start(f);
+	assert_int_equal(questions(f, asked), 2);
+	seed_lists(f, asked[0], servers, 2);
+	seed_lists(f, asked[1], servers, 2);
+	both_dials_succeed(f);
+	f->node->n.links[0].values = has_value_link;
+	assert_true(tick_heard_until(f, EF_SEED, 70000));
+	return f;
+}
+
+TEST(only_a_relayed_daemon_that_lacks_no_values_asks_one_seed_for_addresses)
+{
+	static const struct {
+		bool is_relayed, is_complete, has_value_link, asks_both;
+	} rows[] = { { true, true, true, false },
+		     { false, true, true, true },
+		     { true, false, true, true },
+		     { true, true, false, true } };
+
+	EACH_ROW (i, rows) {
+		struct fixture *f =
+			renewing_daemon(rows[i].is_relayed, rows[i].is_complete,
+					rows[i].has_value_link);
+		struct question asked[CONFIG_SEEDS_MAX];
+		struct addr server = number_addr(1);
+
 		assert_int_equal(effect_at(f, EF_SEED, 0)->seed.want, 32);
 		assert_int_equal(effect_at(f, EF_SEED, 1)->seed.want,
-				 complete ? 0 : 32);
+				 rows[i].asks_both ? 32 : 0);
 		assert_int_equal(questions(f, asked), 2);
+		seed_lists(f, asked[1], &server, 1);
 		seed_silent(f, asked[0]);
 		assert_int_equal(effect_one(f, EF_SEED)->seed.want, 32);
+		assert_int_equal(questions(f, asked), 1);
+		seed_lists(f, asked[0], &server, 1);
+		/* One seed's list cannot show that a machine is absent. */
+		assert_int_equal(f->node->m.registration.listed_ms == f->now,
+				 rows[i].asks_both);
 		fixture_free(f);
 	}
 }
