@@ -1,5 +1,6 @@
 """An idle connection costs few bytes, and follows a reload of [liveness]."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -8,9 +9,10 @@ import time
 from pathlib import Path
 
 import pytest
-from client import LINK_OFFERS
+from client import LINK_OFFERS, join_address
 from local_host import KEY, LocalHost
 from net import PEER, free_port, wait_until
+from proxy import Proxy
 from relayed import ADDRESS, listen, machine, start_seeds, tell
 
 HOUR = 3600
@@ -147,6 +149,29 @@ def test_a_seed_does_not_probe_a_relayed_link_between_its_rare_pings(net, clock)
             clock(0, uptime=60)
             os.write(caller.sock.fileno(), b"ping")
             wait_until(lambda: (seconds_until_probe(seed, caller) or 0) > 60)
+
+
+@pytest.mark.slow
+def test_a_link_that_answers_spares_the_tunnel_its_pings(net):
+    def count_from_now(proxy):
+        """Returns a function that tells the most bytes that an open connection has sent since."""
+        before = [(sent, len(sent)) for sent, _ in proxy.seen]
+        return lambda: max(len(sent) - count for sent, count in before)
+
+    start_seeds(net, seed__period="10m")
+    with contextlib.closing(Proxy(net.host)) as to_seed, \
+            contextlib.closing(Proxy(net.host)) as to_server:
+        port = free_port(net.host)
+        to_seed.target, to_server.target = net.seeds[0], join_address(net.host, port)
+        machine(net, "server", "no", {"peer.advertise": to_server.address}, port=port)
+        wait_until(net.known)
+        net.config.write_text(net.config.read_text().replace(to_seed.target, to_seed.address))
+        shop = machine(net, "shop", wait=True,
+                       settings={"liveness.interval": "20ms", "liveness.timeout": "1m"})
+        wait_until(lambda: shop.status()["neighbors"] and shop.status()["relay_lines"])
+        tunnel_bytes, link_bytes = count_from_now(to_seed), count_from_now(to_server)
+        wait_until(lambda: link_bytes() > 4000)
+        assert tunnel_bytes() < 1500
 
 
 # --- A reload

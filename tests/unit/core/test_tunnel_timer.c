@@ -133,3 +133,10 @@ TEST(the_seed_never_waits_two_timeouts_for_a_ping)
 		assert_int_equal(o.dead_ms, 0);
 	}
 }
+
+TEST(a_distant_seed_has_longer_for_its_answer)
+{
+	struct tunnel_timer t = tunnel_timer_start(&defaults, 1800, OPENED_MS);
+
+	assert_int_equal(t.dead_ms, OPENED_MS + 15000 + 1800);
+}

@@ -720,7 +720,7 @@ static struct fixture *renewing_daemon(bool is_relayed, bool is_complete,
 	struct fixture *f =
 		node_at(is_relayed ? relayed_addr(SELF) : number_addr(SELF), 3,
 			(struct node_options){ .values = true });
-	struct question asked[CONFIG_SEEDS_MAX];
+	struct question asked[CONFIG_SEEDS_MAX] = {};
 
 	f->config.overlay.dials = is_relayed ? 4 : 2;
 	node_values(f->node)->complete = is_complete;
@@ -747,7 +747,7 @@ TEST(only_a_relayed_daemon_that_lacks_no_values_asks_one_seed_for_addresses)
 		struct fixture *f =
 			renewing_daemon(rows[i].is_relayed, rows[i].is_complete,
 					rows[i].has_value_link);
-		struct question asked[CONFIG_SEEDS_MAX];
+		struct question asked[CONFIG_SEEDS_MAX] = {};
 		struct addr server = number_addr(1);
 
 		assert_int_equal(effect_at(f, EF_SEED, 0)->seed.want, 32);

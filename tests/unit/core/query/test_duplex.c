@@ -126,6 +126,36 @@ TEST(an_idle_end_pings_after_15_s_and_gives_up_after_60)
 	duplex_free(&d);
 }
 
+/* Sends all that the pace allows, and returns how much is then under way. */
+static size_t fill(struct duplex *d, int64_t now_ms)
+{
+	for (size_t n; (n = duplex_allowance(d, now_ms, 1)) > 0;)
+		say(d, now_ms, CHUNK_DATA, n);
+	return d->under_way;
+}
+
+TEST(the_longest_round_trip_only_triples_the_first_burst)
+{
+	struct duplex d;
+
+	duplex_init(&d, 0);
+	d.rtt_ms = 4000;
+	assert_int_equal(fill(&d, 0), 3 * DUPLEX_DATA_MAX);
+	duplex_free(&d);
+}
+
+TEST(the_late_confirmation_of_a_keystroke_is_no_sign_of_a_queue)
+{
+	struct duplex d;
+
+	duplex_init(&d, 0);
+	d.rtt_ms = 500;
+	say(&d, 0, CHUNK_DATA, 1);
+	assert_int_equal(hear(&d, 15000, CHUNK_TAKEN, 1), ERR_OK);
+	assert_int_equal(fill(&d, 15000), 2 * DUPLEX_DATA_MAX);
+	duplex_free(&d);
+}
+
 /* --- streams that send without end over one line --- */
 
 /* One direction of the line. Its queue has no limit. */
