@@ -30,8 +30,9 @@ def test_a_daemon_that_is_stopped_and_continued(page, net):
     page.open(url)
     page.wait(count(".peer.up", 2))
     page.run(CATCH_TIMEOUTS)
+    page.run("all('#text')[0].value = 'hello'")  # the page sends nothing once it is disconnected
     freeze(peer.pid)
-    page.say("hello")
+    page.run("all('#send')[0].click()")
     page.wait("all('#status')[0].textContent.startsWith('disconnected since')")
     page.run(EXPIRE)
     page.shows("#say-error", "The message may have been sent.")

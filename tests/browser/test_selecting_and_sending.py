@@ -1,6 +1,7 @@
 """The page under a user's hands: the mouse, the focus, the selection and a slow send."""
 
 import pytest
+from mock import START
 from net import wait_until
 from page_helpers import CATCH_TIMEOUTS, EXPIRE, count
 
@@ -128,7 +129,8 @@ def test_after_an_outage_the_page_says_that_a_doubtful_message_is_missing(page, 
     page.shows("#status", "disconnected")
     network = mock(4, server.port).network
     page.shows("#say-error", "does not have the message")
-    network.say("hello")  # the daemon has fetched it from a neighbor
+    network.peers = dict(reversed(network.peers.items()))  # the daemon has another address now
+    network.say("hello", origin=3)  # it has fetched the message from a neighbor
     page.wait(f"{FIELD} === '' && all('#say-error')[0].textContent === ''")
     assert page.faults()  # the browser reports the failed requests
 
@@ -147,13 +149,18 @@ def test_a_peer_that_lacks_a_message_counts_unless_it_started_later(page, mock):
     page.say("hello")
     page.shows("#sentence", "reached 4 of 4 peers")
     network.peers["127.0.0.1:4000"] = {"up": True, "rtt_us": 100}  # it has no links
-    page.wait(count(".peer.up", 5))
-    assert "reached 4 of 4 peers" in page.text("#sentence")
-    for newcomers, counted in ([], 5), (["127.0.0.1:4000"], 4):
-        network.newcomers = newcomers
-        page.press("ESCAPE")
-        page.click("#messages", "hello")
-        page.shows("#sentence", f"reached 4 of {counted} peers")
+    page.shows("#sentence", "reached 4 of 5 peers")
+    network.newcomers = ["127.0.0.1:4000"]
+    page.shows("#sentence", "reached 4 of 4 peers")
+
+
+def test_a_count_says_whom_it_leaves_out(page, mock):
+    network = opened(page, mock)
+    whole = network.map
+    network.map = lambda: {**whole(), "absent": [{"name": "shop7", "relayed": True}]}
+    network.say("fetched after an outage", time=START)
+    page.click("#messages", "fetched")
+    page.shows("#sentence", "This leaves out 1 absent machine. This counts only peers that still")
 
 
 def five_in_a_row(page, mock):
@@ -168,12 +175,17 @@ def five_in_a_row(page, mock):
     return peers, network.network
 
 
-def test_a_miss_stays_when_that_peer_is_restarted(page, mock):
+@pytest.mark.parametrize("pending", [False, True], ids=["unreachable", "pending"])
+def test_a_miss_stays_when_that_peer_is_restarted(page, mock, pending):
     peers, network = five_in_a_row(page, mock)
     frozen = network.peers[peers[4]]
-    frozen.update(up=False, why="no answer")
+    frozen.update(up=False, why="no answer yet" if pending else "no answer")
+    if pending:
+        page.driver.refresh()
+        page.wait(count(".peer.asked", 1))
     page.say("hello")
     page.shows("#sentence", "reached 4 of 5 peers")
+    frozen["why"] = "no answer"
     page.shows("#sentence", "1 unreachable peer may have it too.")
     network.newcomers = [peers[4]]
     frozen.update(up=True, incarnation=frozen["incarnation"] + 1000)
@@ -202,12 +214,37 @@ def test_peers_that_have_ended_count_when_a_message_is_opened_later(page, mock):
     page.shows("#sentence", "only peers that still ran")
 
 
+def test_a_peer_that_ends_just_after_a_message_counts(page, mock):
+    peers, network = five_in_a_row(page, mock)
+    before = network.map()
+    network.map = lambda: before  # one poll brings both changes
+    network.say("hello")
+    network.kill(peers[4])
+    del network.map
+    page.click("#messages", "hello")
+    page.shows("#sentence", "reached 4 of 5 peers")
+
+
 def test_a_peer_that_passed_a_message_on_had_it_unless_only_an_edge_says_so(page, mock):
     peers, network = five_in_a_row(page, mock)
     route = network.trace(peers[0])["arrivals"]
     network.trace = lambda origin: {"arrivals": [route[2], {**route[4], "edge": True}]}
     page.say("hello")
     page.shows("#sentence", "reached 4 of 5 peers")  # p0 has published it, and p1 passed it on
+
+
+@pytest.mark.parametrize("fetched_ms, reached", [(2, 4), (5000, 5)], ids=["new run", "old run"])
+def test_only_the_run_that_passed_a_message_on_had_it(page, mock, fetched_ms, reached):
+    peers, network = five_in_a_row(page, mock)
+    route = network.trace(peers[0])
+    route["arrivals"][3]["ms"] = fetched_ms
+    network.say("hello")
+    page.shows("#messages", "hello")
+    network.peers[peers[3]]["incarnation"] += 1000
+    network.trace = lambda origin: {**route, "newcomers": [peers[3]]}
+    page.shows("#events", "p3 restarted")
+    page.click("#messages", "hello")
+    page.shows("#sentence", f"reached {reached} of 5 peers")
 
 
 def test_the_path_and_the_names_of_a_selected_message_outlast_its_peers(page, mock):

@@ -27,13 +27,14 @@ function messageCaption(network, trace) {
 	const quoted = `“${characters.slice(0, QUOTED).join("")}${characters[QUOTED] ? "…" : ""}”`;
 	if (!trace.arrivals.length)
 		return trace.error || `${quoted} is on its way …`;
-	const { timed, reached, missed, silent, ended, fetched } = tally(trace, network);
+	const { timed, reached, missed, silent, ended, fetched, absent } = tally(trace, network);
 	return sentences(
 		`${quoted} reached ${number(reached)} of ${plural(reached + missed.length, "peer")}` +
 			`${spreadText(timed)}.`,
 		silent.length && `${plural(silent.length, "unreachable peer")} may have it too.`,
 		ended.length && `${some(network, ended, "ended", "ended")} without confirming it.`,
 		fetched && `${plural(fetched, "peer")} that started later fetched it.`,
+		absent && `This leaves out ${plural(absent, "absent machine")}.`,
 		trace.isPartial && "This counts only peers that still ran when the page first saw it.");
 }
 

@@ -17,7 +17,7 @@ let isSending = false;
 // Whether the user has tried to send during another send.
 let hasHurried = false;
 // The messages that have failed, as { key, text, why, before, isInField }. If one got no answer,
-// `before` has the keys of the messages that were listed when it was sent.
+// `before` has the daemon's address (`via`) and the `keys` of the messages when it was sent.
 let failures = [];
 let failureCount = 0;
 
@@ -33,7 +33,7 @@ function fail(text, why, before) {
 
 async function send(text) {
 	const { network, onSent, isDisconnected } = form;
-	const before = new Set(network.messages.map(messageKey));
+	const before = { via: network.via, keys: new Set(network.messages.map(messageKey)) };
 	if (isDisconnected())
 		return fail(text, DISCONNECTED);
 	try {
@@ -95,7 +95,7 @@ export function newForm(network, onSent, isDisconnected) {
 // unanswered message has been published, its text goes, so that it is not sent twice.
 export function updateForm(network, endsOutage) {
 	const isPublished = ({ text, before }) => before && network.messages.some(one =>
-		one.text === text && one.origin === network.via && !before.has(messageKey(one)));
+		one.text === text && one.origin === before.via && !before.keys.has(messageKey(one)));
 	byId("say").hidden = !network.maySay;
 	for (const failure of failures) {
 		failure.why = endsOutage && failure.before ? UNLISTED : failure.why;

@@ -21,25 +21,29 @@ const byAddress = peers => new Map(peers.map(peer => [peer.a, peer]));
 
 // The fields of a trace:
 //   peers      those that the message should have reached, by address, as the page first saw them
-//   unchecked  more peers, which count once the daemon has answered, unless they are newcomers
+//   unchecked  more peers, which count from the daemon's next answer, unless they are newcomers
 //   later      the addresses in `peers` that have turned out to be those of newcomers
 //   isPartial  the page was not watching when the message was published
-const newTrace = (message, peers, isPartial) => ({ message, peers: byAddress(peers), unchecked: [],
-	later: new Set(), isPartial, arrivals: [], began: 0, error: "", isGone: false });
+const newTrace = (message, peers, hasPaused) => ({ message, peers: byAddress(peers), unchecked: [],
+	later: new Set(), arrivals: [], began: 0, error: "", isGone: false,
+	isPartial: hasPaused || Date.now() - message.time > UNWATCHED_MS });
 
 // Begins a trace for each new message in the list, and drops those of older messages. A message is
 // from some moment since the last poll, so the peers of both polls count.
 export function noteMessages(network) {
 	const poll = { at: Date.now(), peers: copyPeers(network) };
-	const isPartial = poll.at - lastPoll.at > UNWATCHED_MS;
-	const peers = isPartial ? poll.peers : [...poll.peers, ...lastPoll.peers];
+	const hasPaused = poll.at - lastPoll.at > UNWATCHED_MS;
+	const peers = hasPaused ? poll.peers : [...poll.peers, ...lastPoll.peers];
 	for (const message of network.messages) {
 		const key = messageKey(message);
-		const trace = traces.get(key) || newTrace(message, peers, isPartial);
+		const trace = traces.get(key) || newTrace(message, peers, hasPaused);
 		traces.set(key, Object.assign(trace, { listedAt: poll.at }));
 	}
-	for (const [key, { listedAt }] of traces) {
-		if (poll.at - listedAt > UNWATCHED_MS)
+	for (const [key, trace] of traces) {
+		// The run of a pending peer is known only when it answers, or fails to.
+		for (const peer of poll.peers.filter(({ a }) => trace.peers.get(a)?.state === "asked"))
+			trace.peers.set(peer.a, peer);
+		if (poll.at - trace.listedAt > UNWATCHED_MS)
 			traces.delete(key);
 	}
 	lastPoll = poll;
@@ -70,7 +74,7 @@ function merge(trace, network, { arrivals, newcomers = [] }) {
 		.map(arrival => ({ ...arrival, isNewcomer: newcomers.includes(arrival.a) }));
 	const holders = copyPeers(network).filter(({ a }) => arrivals.some(one => one.a === a));
 	trace.peers = new Map([...byAddress([...trace.unchecked, ...holders]), ...trace.peers]);
-	trace.unchecked = [];
+	trace.unchecked = copyPeers(network);
 	for (const peer of newcomers.map(a => trace.peers.get(a))) {
 		if (peer && isSameRun(network, peer))
 			trace.later.add(peer.a);
@@ -103,18 +107,23 @@ export async function extend(trace, network) {
 
 // Counts the peers. `timed` are the arrivals at all but newcomers. `reached` also counts the peers
 // that have not answered, but have published the message or passed it on. Of the others, which are
-// `missed`, some are `silent`, and some have `ended` or restarted. `fetched` counts newcomers.
+// `missed`, some are `silent`, and some have `ended` or restarted. `fetched` counts newcomers,
+// and `absent` the absent machines that are in no other count.
 export function tally(trace, network) {
 	const timed = trace.arrivals.filter(({ isNewcomer }) => !isNewcomer);
-	// An edge speaks only for itself.
-	const senders = timed.filter(({ edge }) => !edge).map(({ from }) => from);
+	const isFromNewcomer = ({ from, ms }) =>
+		trace.arrivals.some(one => one.a === from && one.isNewcomer && !(one.ms > ms));
+	// An edge speaks only for itself, and a newcomer not for the earlier run at its address.
+	const senders = timed.filter(one => !one.edge && !isFromNewcomer(one)).map(({ from }) => from);
 	const answered = new Set(timed.map(({ a }) => a));
 	const others = [...trace.peers.values()]
 		.filter(({ a }) => !answered.has(a) && !trace.later.has(a));
 	const missed = others.filter(({ a }) => a !== trace.message.origin && !senders.includes(a));
+	const names = new Set([...trace.peers.values()].map(({ name }) => name));
 	const isIn = (states, { a }) => states.includes(network.peers.get(a)?.state);
 	return { timed, reached: timed.length + others.length - missed.length, missed,
 		silent: missed.filter(peer => isIn(["silent"], peer)),
 		ended: missed.filter(peer => !isIn(["silent", "asked"], peer) && !isSameRun(network, peer)),
-		fetched: trace.arrivals.length - timed.length };
+		fetched: trace.arrivals.length - timed.length,
+		absent: network.absent.filter(({ name }) => !names.has(name)).length };
 }
