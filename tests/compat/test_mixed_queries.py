@@ -91,6 +91,17 @@ def test_both_versions_list_each_other_and_an_old_seed_gives_no_time(net, releas
     wait_until(lambda: net.known() == {office.listen})
 
 
+def test_an_old_seed_does_not_count_toward_the_majority_for_a_time(net, releases):
+    net.set_up(2)
+    releases.seed(OLD, 0)
+    releases.seed(NEW, 1)
+    office, shop = (start(net, releases, NEW, name) for name in ("office", "shop"))
+    office.wait_status(machines=2)
+    switch_off(net, shop)
+    row = office.ask("members", "--all")[-1]
+    assert row["absent"] and "heard_ms" not in row
+
+
 @BOTH_WAYS
 def test_serve_answers_a_daemon_of_the_other_version(net, seed, releases, one, other):
     script = ("import seedpeer\nwith seedpeer.Peer({'wait': 60}) as peer:\n"

@@ -7,7 +7,8 @@ import time
 import client
 import pytest
 from machine_helpers import gather, machine, switch_off
-from net import PEER, Terminal, wait_until
+from net import PEER, SEED, Terminal, wait_until
+from shifted_clock import ShiftedClock
 
 DAY_MS = 24 * 3600 * 1000
 
@@ -73,22 +74,23 @@ def test_the_time_is_the_latest_of_the_seeds_and_needs_a_majority(net):
     assert shown_time(a) is None
 
 
-def restart_with_times(net, seed, times, end="end\n"):
+def restart_with_times(net, seed, times, end="end\n", **how):
     """Restarts the first seed with a file of these names and times."""
     assert seed.ends() == 0
     path = net.directory / "state/seed-node1/heard"
-    head = path.read_text().splitlines(keepends=True)[:2]
     lines = [f"127.0.0.1:9 {time_ms} {name}\n" for name, time_ms in times.items()]
-    path.write_text("".join([*head, *lines, end]))
-    return net.seed(0)
+    path.write_text("".join(["seedpeer-members 1\nnetwork \n", *lines, end]))
+    return net.seed(0, **how)
 
 
 def test_one_of_two_seeds_does_not_decide_the_time(net):
     first, second = net.start_seeds(2, seed__state_dir="state")
-    a, b = gather(net, machine(net, "a"), machine(net, "b"))
-    switch_off(net, b)
-    restart_with_times(net, first, {"b": now_ms() - DAY_MS})
-    wait_until(lambda: shown_time(a) == heard(second)["b"])
+    a, *absent = gather(net, *(machine(net, name) for name in "abc"))
+    switch_off(net, *absent)
+    times = heard(second)
+    restart_with_times(net, first, {"b": times["b"] - DAY_MS, "c": times["c"] + 1})
+    wait_until(lambda: [row.get("heard_ms") for row in a.ask("members", "--all")] == [
+        None, times["b"], times["c"] + 1])
     second.kill()
     assert shown_time(a) is None
 
@@ -149,3 +151,12 @@ def test_a_seed_saves_the_times_but_not_at_each_renewal(net):
     client.request(seed.address, "Get Peer List", after=0, forget="shop")
     assert heard(seed) == {}
     assert seed.ends() == 0 and "shop" not in path.read_text()
+
+
+def test_a_seed_saves_a_change_within_an_hour(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    path, clock = net.directory / "state/seed-node1/heard", ShiftedClock(net.directory)
+    restart_with_times(net, seed, {"kept": 2, "gone": 1}, env=clock.env)
+    wait_until(lambda: path.read_text().endswith(" kept\nend\n"), 10, "it has saved them sorted")
+    net.run(SEED, "-c", str(net.config), *net.options({}), "--to", "forget", "gone")
+    wait_until(lambda: clock.skip(3600) or "gone" not in path.read_text())
