@@ -339,8 +339,9 @@ class Hosts:
     def close(self):
         """Whoever runs there should have ended: sockets keep a namespace alive."""
         for held in self.held + ([self.relay] if self.relay else []):
+            held.kill()
+            held.wait()
             held.stdin.close()
-            held.wait(10)
             held.stdout.close()
         if self.before >= 0:
             _checked(LIBC.setns(self.before, CLONE_NEWNET))
