@@ -37,10 +37,10 @@ struct heard {
 
 /* Sends m to n neighbors, and waits until one wants or has the file, all have
  * refused, or the time is up. The result is in c->handover. */
-static void ask_locked(struct handing *h, struct message *m,
-		       const struct addr *to, size_t n) NEEDS(h->content->mu)
+static void ask_locked(struct content *c, const struct handing *h,
+		       struct message *m, const struct addr *to, size_t n)
+	NEEDS(c->mu)
 {
-	struct content *c = h->content;
 	struct handover *o = &c->handover;
 	int64_t within_ms = m->file.data.n > 0
 				    ? batching_reply_timeout_ms(h->rtt_ms)
@@ -88,21 +88,21 @@ static void mark_sent_locked(struct content *c, const struct file_ref *r)
 	}
 }
 
-static bool offer_and_send_locked(struct handing *h, struct bytes data,
-				  const struct addr *to, size_t n)
-	NEEDS(h->content->mu)
+static bool offer_and_send_locked(struct content *c, const struct handing *h,
+				  struct bytes data, const struct addr *to,
+				  size_t n) NEEDS(c->mu)
 {
 	struct file_ref_text ref = file_ref_text(h->ref);
 	struct message m = { MSG_GET_FILE, .file.ref = text_of(ref.s) };
-	struct handover *o = &h->content->handover;
+	struct handover *o = &c->handover;
 
-	ask_locked(h, &m, to, n);
+	ask_locked(c, h, &m, to, n);
 	if (o->state == FILE_FETCHING) {
 		struct addr taker = o->taker;
 
 		m.file.data = data;
-		mark_sent_locked(h->content, h->ref);
-		ask_locked(h, &m, &taker, 1);
+		mark_sent_locked(c, h->ref);
+		ask_locked(c, h, &m, &taker, 1);
 	}
 	o->is_running = false;
 	return o->state == FILE_WHOLE;
@@ -141,7 +141,8 @@ bool handover_run(struct handing h)
 	if (fd >= 0 && !c->handover.is_running &&
 	    storage_read_at(fd, data, (size_t)h.ref->size, 0) == 0)
 		is_copied = offer_and_send_locked(
-			&h, (struct bytes){ data, (size_t)h.ref->size }, to, n);
+			c, &h, (struct bytes){ data, (size_t)h.ref->size }, to,
+			n);
 	mutex_unlock(&c->mu);
 	files_close(fd);
 	return is_copied;
