@@ -1,6 +1,7 @@
 """The page of a real daemon in a real network."""
 
 import signal
+import time
 from subprocess import PIPE
 
 from net import freeze, wait_until
@@ -70,6 +71,7 @@ def test_the_newest_message_is_first_after_the_daemon_has_fetched_them_by_sender
     for i in range(6):
         senders[i % 2].say(f"send {i}\n")
         wait_until(lambda: senders[1 - i % 2].prompt_status()["store_messages"] == i + 1)
+        time.sleep(0.002)  # the list has no order within a millisecond
     net.peer(settings=settings, wait=True)
     page.open(url)
     page.wait(count("#messages li", 6))
