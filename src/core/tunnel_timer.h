@@ -11,7 +11,7 @@
 
 struct tunnel_timer {
 	struct config_liveness limits;
-	/* What the distance to the seed adds to the timeout. */
+	/* Added to the timeout, because a distant seed answers later. */
 	int64_t far_ms;
 	/* When the member last pinged, and when it last heard the seed. */
 	int64_t pinged_ms, heard_ms;
