@@ -284,14 +284,14 @@ metric() { echo "curl -fsS http://127.0.0.1:9464/metrics | grep -E '^$1'"; }
 serve_metrics() {
 	local name names
 	on_all "$(documented monitoring Prometheus 1)"
+	collect_readings alpha # some series exist only where a post was stored
+	on beta 'seedpeer-peer post readings 21.5 --machine alpha --confirm --wait 60'
 	names=$(grep -oP 'seedpeer_(?!deploy_|machine_)\w+' docs/examples/alerts.yml | sort -u)
 	for name in $names; do
 		# A new store has too little traffic for an estimate.
 		[ "$name" != seedpeer_store_window_seconds ] || continue
 		# Only a failing queue has this series.
 		[ "$name" != seedpeer_post_queue_trouble ] || continue
-		# Only a collector that has stored a post has this one.
-		[ "$name" != seedpeer_post_arrival_age_seconds ] || continue
 		eventually on alpha "$(metric "${name}[ {]")"
 	done
 	on alpha "$(documented monitoring 'See the network' 1)
