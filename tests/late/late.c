@@ -8,13 +8,21 @@
  */
 #include "invariants/invariant.h"
 
+#include "io/log/log.h"
+#include "io/os/clock.h"
 #include "io/os/spawn.h"
+#include "io/os/thread.h"
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -26,7 +34,12 @@
 #define SPAWN_MS 300
 /* Shorter, because each connection starts a thread. */
 #define THREAD_MAX_MS 20
+/* Longer than many late steps, and half of the usual deadline of a test. */
+#define LOG_MS 15000
+#define LOG_LOOK_MS 10
 
+WRAP(cond_wait_until);
+WRAP(log_open);
 WRAP(pthread_create);
 WRAP(pthread_sigmask);
 WRAP(spawn_run);
@@ -127,6 +140,53 @@ int __wrap_pthread_sigmask(int how, const sigset_t *set, sigset_t *old)
 		delay(SPAWN_MS);
 	}
 	return result;
+}
+
+/* --- the log -------------------------------------------------------------- */
+
+static char log_path[PATH_MAX]; /* empty unless its lines are held back */
+
+/* Only the harness touches a log, and it passes `--log-dir logs`. Lines that go
+ * to stderr too may have other readers. */
+enum err __wrap_log_open(struct log **l, const struct log_options *o)
+{
+	if (is_late && strcmp(o->config->directory, "logs") == 0 &&
+	    !o->mirror && getenv("JOURNAL_STREAM") == nullptr)
+		(void)snprintf(log_path, sizeof log_path, "%s", o->path);
+	return __real_log_open(l, o);
+}
+
+/* Returns 0 without a regular file. */
+static int64_t log_touched_ns(void)
+{
+	struct stat st;
+
+	if (stat(log_path, &st) != 0 || !S_ISREG(st.st_mode))
+		return 0;
+	return st.st_ctim.tv_sec * INT64_C(1000000000) + st.st_ctim.tv_nsec;
+}
+
+static bool is_log_thread(void)
+{
+	char name[16] = "";
+
+	return prctl(PR_GET_NAME, name) == 0 && strcmp(name, "log") == 0;
+}
+
+/* The log's thread gathers lines until a test has looked for them, which it
+ * shows by touching the file. So a test that looks only once misses them,
+ * however late its other steps are, and one that waits loses no time. */
+bool __wrap_cond_wait_until(struct cond *c, struct mutex *m,
+			    int64_t deadline_ms) NEEDS(*m)
+{
+	int64_t touched_ns = is_late && is_log_thread() ? log_touched_ns() : 0;
+	bool is_woken = __real_cond_wait_until(c, m, deadline_ms);
+
+	while (!is_woken && touched_ns != 0 && log_touched_ns() == touched_ns &&
+	       clock_ms() < deadline_ms + LOG_MS)
+		is_woken =
+			__real_cond_wait_until(c, m, clock_ms() + LOG_LOOK_MS);
+	return is_woken;
 }
 
 /* --- threads -------------------------------------------------------------- */

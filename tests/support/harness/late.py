@@ -6,9 +6,9 @@ import os
 from pathlib import Path
 
 import pytest
+from net import LATE_SWITCH as SWITCH
 from net import PEER, wait_until
 
-SWITCH = "SPTEST_LATE"
 REMEDY = f"build {PEER} with `make INVARIANTS=yes`"
 
 
@@ -24,7 +24,7 @@ def is_linked(text):
 
 def pytest_addoption(parser):
     parser.addoption("--late", action="store_true",
-                     help="the programs are late at syncs, spawns and thread starts")
+                     help="the programs are late at syncs, spawns, thread starts and log writes")
 
 
 def pytest_configure(config):

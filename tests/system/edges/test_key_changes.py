@@ -33,7 +33,7 @@ def wait_promotion(site, host):
     """A new full member is relayed, and has a seed test its own address. On loopback, it stays
     relayed whatever the test finds."""
     wait_address(site, host, edge_address(host.name).removesuffix("1") + str(host.port))
-    wait_until(lambda: f"{host.listen} incarnation 1," in site.first.seed.log_path.read_text())
+    wait_until(lambda: f"{host.listen} incarnation 1," in site.first.seed.log_text())
 
 
 @contextlib.contextmanager

@@ -11,7 +11,7 @@ import client
 import net as daemons
 import pytest
 from client import NO_LEASE, Conn, request
-from net import ANSI, LOG_LINE, SEED, SLOW, free_port, has_ipv6, holds, ms, wait_until
+from net import ANSI, LOG_LINE, SEED, SLOW, free_port, has_ipv6, holds, ms, release_lines, wait_until
 
 T = 30 * SLOW  # for one answer
 NO_TIMEOUTS = {f"seed__{timer}": "1h"
@@ -368,6 +368,7 @@ def test_a_log_that_grows_is_rotated_once(net):
     def rotated():
         for _ in range(20):
             fake.register(seed.address)
+        release_lines(seed.log_path)
         return len(list(directory.iterdir())) > 1
     wait_until(rotated, what="an older file")
     for _ in range(10):

@@ -26,13 +26,9 @@ def at_prompt(net, terminal):
     address = client.join_address(net.host, free_port(net.host))
     screen = terminal(PEER, "-c", str(net.config), "--log-dir", "logs", "-l", address)
     screen.process.address = address
+    screen.process.log_path = net.directory / f"logs/clients/output_{address.rsplit(':', 1)[1]}.log"
     screen.wait(r"^> ?", T)
     return screen
-
-
-def logged_at_prompt(net, screen):
-    port = screen.process.address.rsplit(":", 1)[1]
-    return (net.directory / f"logs/clients/output_{port}.log").read_text()
 
 
 def crash(process):
@@ -101,7 +97,7 @@ def test_a_peer_without_a_seed_says_so_once_and_then_that_it_has_joined(net, ter
     screen = at_prompt(net, terminal)
     screen.wait(r"cannot join: no seed answers \(node1 at .*: connection refused\)\n"
                 rf".*\[seeds\] in {re.escape(str(net.config))}", T)
-    wait_until(lambda: logged_at_prompt(net, screen).count("does not answer") >= 3)
+    wait_until(lambda: screen.process.log_text().count("does not answer") >= 3)
     net.seed(0)
     screen.wait("joined: seed node1 lists this peer", T)
     assert screen.read().count("cannot join") == 1
@@ -117,7 +113,7 @@ def test_a_peer_on_loopback_names_the_line_to_change_if_its_seed_is_not(net, ter
         seed.wait("start", T)
         screen = at_prompt(net, terminal)
         screen.wait(r"is loopback\n.*\[peer\] listen = 0\.0\.0\.0:0 in ", T)
-        wait_until(lambda: logged_at_prompt(net, screen).count("does not list") >= 3)
+        wait_until(lambda: screen.process.log_text().count("does not list") >= 3)
         assert shown_so_far(screen).count("is loopback") == 1
 
 
@@ -127,7 +123,7 @@ def test_a_failed_dial_is_reported_to_the_seeds_but_not_announced(net, terminal)
     gone = net.peer(wait=True)
     crash(gone)
     screen = at_prompt(net, terminal)
-    wait_until(lambda: f"address={gone.address} refused" in logged_at_prompt(net, screen))
+    wait_until(lambda: f"address={gone.address} refused" in screen.process.log_text())
     assert "dead" not in shown_so_far(screen)
 
 
@@ -135,7 +131,7 @@ def test_a_frozen_neighbor_and_its_return_are_announced(net, terminal):
     net.start_seeds(1, liveness__timeout="3s")
     frozen = net.peer(wait=True)
     screen = at_prompt(net, terminal)
-    wait_until(lambda: f"join {frozen.address} " in logged_at_prompt(net, screen))
+    wait_until(lambda: f"join {frozen.address} " in screen.process.log_text())
     frozen.send_signal(signal.SIGSTOP)
     try:
         screen.wait(rf"peer {frozen.address} seems dead \(silent\)", T)

@@ -9,7 +9,7 @@ import bad_days_fleet
 import pytest
 from answering_router import open_shop, shop
 from bad_days_fleet import NAMES, SEEDS, wait_linked
-from net import PEER, ms, wait_until
+from net import PEER, ms, release_lines, wait_until
 from routers import all_answer
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -30,12 +30,21 @@ def quick(net):
     net.common.update(QUICK)
 
 
+def log_of(machine):
+    """The log of its daemon, or of its prompt."""
+    text = machine.file(LOG)
+    release_lines(machine.directory / LOG)
+    return text
+
+
 def wait_seeds_fail(machine):
     """Waits until two more requests to each seed have ended, so that the first has had its effect.
     Reports of deaths do not count toward an outage."""
     def failures():
-        asked = re.findall(r"out (?:Register|Get Peer List) .*seed=(\w+)", machine.file(LOG))
+        asked = re.findall(r"out (?:Register|Get Peer List) .*seed=(\w+)", log_of(machine))
         return [asked.count(name) for name in NAMES[:SEEDS]]
+    written = log_of(machine)
+    wait_until(lambda: log_of(machine) != written, 60, "the log has the earlier requests")
     before = failures()
     wait_until(lambda: all(now >= then + 2 for now, then in zip(failures(), before)), 60,
                f"{machine.name} has asked all seeds")
@@ -211,7 +220,7 @@ def test_the_prompt_does_not_say_cannot_join_to_a_relayed_peer(net, terminal, ob
         else:
             hosts.drop(f"tcp dport {machine.port}")
         screen = at_prompt(terminal, machine)
-        wait_until(lambda: re.search(r"relayed: (?s:.*) and lists me", machine.file(LOG)), 60)
+        wait_until(lambda: re.search(r"relayed: (?s:.*) and lists me", log_of(machine)), 60)
         # On a stalled machine, it can be true that no seed has answered in time.
         assert not re.search("cannot join(?!.*timed out)", shown_so_far(screen))
 
@@ -223,7 +232,7 @@ def test_the_prompt_does_not_say_cannot_join_to_a_peer_with_a_neighbor(net, term
             machine.configure({"overlay.seed_timeout": "1m", "liveness.timeout": "1m"})
         alpha.up()
         screen = at_prompt(terminal, beta)
-        wait_until(lambda: "1 neighbor now" in beta.file(LOG))
+        wait_until(lambda: "1 neighbor now" in log_of(beta))
         stop_seeds(servers)
         wait_seeds_fail(beta)
         assert "cannot join" not in shown_so_far(screen)

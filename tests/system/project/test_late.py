@@ -13,7 +13,7 @@ from build_helpers import CC, ROOT
 from journal_host import JournalHost
 from late import SWITCH, is_linked
 from local_host import listens
-from net import BIN, holds, wait_until
+from net import BIN, holds, wait_until, within
 
 pytestmark = pytest.mark.skipif(not is_linked(SWITCH), reason="needs `make INVARIANTS=yes`")
 # Calls each sync, and prints the delays instead of sleeping.
@@ -21,6 +21,9 @@ SYNCS = r"""#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 void spawn_run(void) {}
+void log_open(void) {}
+void cond_wait_until(void) {}
+void clock_ms(void) {}
 int nanosleep(const struct timespec *t, struct timespec *left)
 {
     return printf("%ld\n", (long)t->tv_nsec / 1000000) < 0;
@@ -49,7 +52,8 @@ def test_each_kind_of_sync_is_late_but_only_with_the_switch(tmp_path, switch, co
     (tmp_path / "syncs.c").write_text(SYNCS)
     subprocess.run([*CC, "-D_GNU_SOURCE", "-Isrc", "-Itests", "-o", tmp_path / "syncs",
                     tmp_path / "syncs.c", "tests/late/late.c", "-pthread", "-ldl",
-                    "-Wl,--wrap=pthread_create,--wrap=pthread_sigmask,--wrap=spawn_run"],
+                    "-Wl,--wrap=pthread_create,--wrap=pthread_sigmask,--wrap=spawn_run",
+                    "-Wl,--wrap=log_open,--wrap=cond_wait_until"],
                    cwd=ROOT, check=True)
     delays = subprocess.check_output([tmp_path / "syncs"], env={SWITCH: switch}).split()
     assert [120 <= int(ms) <= 200 for ms in delays] == [True] * count
@@ -86,6 +90,14 @@ def test_a_daemon_goes_on_late_after_it_has_started_a_command(net):
     wait_until(net.known)
     query = "query", "quick", "--machine=shop", "--wait=60"
     assert min(seconds(lambda: host.run(*query).check_returncode()) for _ in range(3)) > 0.3
+
+
+def test_the_log_is_late_until_a_test_has_looked_at_it(net, monkeypatch):
+    monkeypatch.setenv(SWITCH, "yes")
+    seed, = net.start_seeds(1)
+    holds(lambda: not seed.log_path.read_text(), 0.5)
+    with within(10):  # without a look, it takes 15 s
+        seed.wait_log(" start ")
 
 
 def test_a_daemon_stays_at_a_hold_point_until_the_block_ends(net):

@@ -14,7 +14,7 @@ from pathlib import Path
 import client
 import pytest
 from client import Conn
-from net import PEER, SLOW, free_port, ms, wait_until
+from net import PEER, SLOW, free_port, ms, release_lines, wait_until
 
 PIPE = subprocess.PIPE
 
@@ -114,6 +114,7 @@ def test_a_log_that_cannot_grow_costs_its_lines_and_no_daemon(net):
     for p in daemons:
         def is_said(p=p):
             p.send_signal(signal.SIGUSR1)  # something to write
+            release_lines(p.log_path)
             return "File too large" in p.err()
         wait_until(is_said, 20)
     hears(receiver, speaker, "no log, no matter")
