@@ -266,7 +266,7 @@ def test_both_ends_log_what_a_replaced_collector_lacks(net, count):
     shop, office = gather(net, machine(net, "shop", gossip__store_bytes=4 << 20), new_office(net))
     post(shop, *CONFIRM, input=(b"x" * 30000 + b"\n") * count)
     post(shop, "last", *CONFIRM)
-    assert "lacks" not in shop.process.log_text()
+    assert "lacks" not in shop.process.synced_log()
     switch_off(net, office)
     office = new_office(net, "new").up()
     post(shop, "new", *CONFIRM)

@@ -178,7 +178,7 @@ def test_a_gap_is_kept_unless_the_hook_lost_takes_it(net, lost, kept):
     host.up().wait_status(neighbors=1)
     wait_until(lambda: host.status()["message_hook_failed"] or host.status()["hooks_run"], 60)
     order("b", "a")
-    assert len(faults(host)) == kept == bool(host.process.log_has("message has missed a gap"))
+    assert len(faults(host)) == kept == ("message has missed a gap" in host.process.synced_log())
     if kept:
         wait_until(lambda: host.run("--to", "rerun", "@failed").returncode == 1)
     host.restart()

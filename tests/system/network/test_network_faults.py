@@ -322,7 +322,7 @@ def test_a_link_with_a_key_outlasts_a_frame_that_takes_many_timeouts(net):
         town.limit_line(1, "256kbit", "256kbit")
         speaker.say("x" * 500_000 + "\n")
         wait_until(lambda: town.ears.count(listener) == 1, 60, "it arrives")
-        assert not speaker.log_has(" lost ") and not listener.log_has(" lost ")
+        assert " lost " not in speaker.synced_log() + listener.synced_log()
         assert town.line_bytes(1) < 1_000_000
         speaker.expect = None  # it may be stopped before the acknowledgement
 

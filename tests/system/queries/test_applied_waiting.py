@@ -20,7 +20,7 @@ LOGGED = {"log__level": "debug", "hooks__value_batch": "yes"}
 
 
 def looks(host):
-    return host.process.log_text().count(" Look ")
+    return host.process.synced_log().count(" Look ")
 
 
 @both_paths
@@ -29,13 +29,11 @@ def test_a_finished_member_is_asked_twice_and_a_pending_one_rarely(net, has_key)
     release = hold(c)
     a.run("--put", "--json", "--confirm", input=as_import({f"app.{i}": "1" for i in range(400)}))
     assert a.run("--applied", "app.>", "--machine=b", "--wait=1m").returncode == 0
-    b.reload()  # and waits for its log
     before = looks(b), looks(c)
     asked = Command(a, has_key, "--applied", "app.>", "--all", "--json", "--wait=5m")
     time.sleep(9)
     release()
     assert asked.end() == (0, ["a applied", "b applied", "c applied"])
-    b.reload()
     assert 20 <= looks(b) - before[0] < 30  # 400 keys take 10 questions
     assert looks(c) - before[1] < 90
 
@@ -63,7 +61,6 @@ def test_finished_keys_are_left_alone_until_the_last_check(net, has_key):
     release = hold(b)
     a.run("--put", "app.z", "1")
     wait_began(b, "app.z=1")
-    b.process.synced_log()
     before = looks(b)
     asked = Command(a, has_key, "--applied", "app.>", "--all", "--json", "--wait=5m")
     time.sleep(9)

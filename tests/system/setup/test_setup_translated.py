@@ -105,7 +105,8 @@ def test_here_sets_up_a_seed_that_cannot_dial_itself(net, network, server):
     server.start(PEER)
     other = join(net, network, server)
     other.wait_for("server", "members")
-    assert "listens on all addresses" in (server.home / "servers/output_node1.log").read_text()
+    log = server.home / "servers/output_node1.log"
+    wait_until(lambda: "listens on all addresses" in log.read_text())
     said = server.run("init", "--update", "alpha", "beta")
     assert "5345 (seed)" in said and "node1 &" not in said
     assert "Stop the seed node1" in server.run("init", "--update", "beta")

@@ -39,7 +39,7 @@ def check(host, text, lines):
     host.up().expect(lines)
     assert host.values() == dict.fromkeys(numbered("price.", 200), text)
     assert host.succeeds("download", "menu", "-").stdout == text.encode()
-    assert "damaged" not in host.process.log_text()
+    assert "damaged" not in host.process.synced_log()
 
 
 def test_a_move_in_two_passes_beside_another_reader(net):
