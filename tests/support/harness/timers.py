@@ -26,10 +26,19 @@ class SlowClock:
         self.path = net.directory / "slow-clock"
         self.env = {**preloaded("pause_shim", net.directory), "PAUSE_CLOCK": str(self.path)}
 
-    @contextlib.contextmanager
     def slowed(self):
         """Their timers last ten times as long during the block. Use it once."""
-        self.path.touch()
+        return self._changed("")
+
+    def stopped(self):
+        """No timer of theirs runs out during the block. Use it once, and instead of slowed()."""
+        return self._changed("stopped")
+
+    @contextlib.contextmanager
+    def _changed(self, text):
+        draft = self.path.with_suffix(".new")  # the programs must not see the file without its text
+        draft.write_text(text)
+        draft.rename(self.path)
         try:
             yield
         finally:

@@ -6,7 +6,6 @@ import sys
 from pathlib import Path
 from subprocess import PIPE
 
-import procfs
 from journal_host import pair
 from local_host import KEY, LONG_WAIT
 from net import BIN, SLOW, wait_until
@@ -19,10 +18,6 @@ def start_program(host, name, *arguments, library=BIN / "lib", **how):
     program = Path(__file__).parents[1] / f"programs/{name}.py"
     return host.start([sys.executable, str(program), *arguments],
                       name, has_key=False, env={"PYTHONPATH": str(library)}, **how)
-
-
-def wait_idle(process):
-    wait_until(lambda: procfs.states(process.pid) <= {"S"}, what=f"{process.name} is idle")
 
 
 class LonePublisher:
@@ -89,7 +84,7 @@ class Scene:
 
     def defer(self, data="lone", **options):
         """Returns the message as `near` got it."""
-        wait_idle(self.publisher.process)
+        self.publisher.process.wait_idle()
         self.publisher.send(data, **options)
         return self.near.wait_count(len(EARLIER) + 1)
 

@@ -4,7 +4,8 @@
  * this local port, before it can close the socket. It creates the file "paused"
  * in its working directory first.
  * PAUSE_CLOCK: while this file exists, for one period in the life of the
- * process, the time since boot passes at a tenth of its speed. */
+ * process, the time since boot passes at a tenth of its speed. If the file is
+ * not empty, that time stands still. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -18,6 +19,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -39,10 +41,13 @@ int clock_gettime(clockid_t id, struct timespec *t)
 	const char *path = id == CLOCK_BOOTTIME ? getenv("PAUSE_CLOCK") : NULL;
 	int result = (int)syscall(SYS_clock_gettime, id, t), error = errno;
 	int64_t ns = 0;
+	struct stat st;
 
-	if (path != NULL && access(path, F_OK) == 0) {
+	if (path != NULL && stat(path, &st) == 0) {
 		atomic_compare_exchange_strong(&since_ns, &ns, boot_ns());
-		ns = since_ns + (boot_ns() - since_ns) / SLOWDOWN;
+		ns = since_ns;
+		if (st.st_size == 0)
+			ns += (boot_ns() - ns) / SLOWDOWN;
 		*t = (struct timespec){ (time_t)(ns / SECOND_NS),
 					(long)(ns % SECOND_NS) };
 	}

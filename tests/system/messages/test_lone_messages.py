@@ -16,9 +16,9 @@ import pytest
 from journal_host import bulk, numbered, pair, single
 from local_helpers import Raw
 from local_host import KEY
-from lone_messages import EARLIER, LonePublisher, LoneReader, Scene, start_program, wait_idle
+from lone_messages import EARLIER, LonePublisher, LoneReader, Scene, start_program
 from net import SLOW, holds, ms, wait_until
-from timers import SlowClock
+from timers import PATIENT, SlowClock
 
 COPY, DEFERRED = 1, 2
 uses_library = pytest.mark.usefixtures("seedpeer")
@@ -245,22 +245,21 @@ def test_flush_does_not_wait_for_the_timers(net):
 
 @uses_library
 def test_deferred_messages_share_their_requests(net):
-    net.set_key(KEY)
-    host, other, _ = pair(net, log__level="debug")  # otherwise only some requests are logged
-    publisher = LonePublisher(host, settings={"log.level": "warn"})
-
+    """The daemon's clock stands still, so only the flush ends the deferral."""
     def requests():
-        return host.process.synced_log().count(f" out Liveliness {other.listen} ")
+        return scene.host.process.synced_log().count(f" out Liveliness {scene.other.listen} ")
 
-    def extra_requests(count):
-        """Those beyond one in 40 ms."""
-        before, start = requests(), time.monotonic()
-        publisher.call("trickle", count)
-        assert publisher.flush() == "ok"
-        return requests() - before - (time.monotonic() - start) / 0.04
-    # After a stall, messages arrive together. They are no longer lone, and rightly ask at once.
-    assert any(extra_requests(100) < 25 for _ in range(10))
-    assert requests() > 0
+    clock = SlowClock(net)
+    scene = Scene(net, clock, log__level="debug", **PATIENT)  # or only some requests are logged
+    with clock.stopped():
+        before = requests()
+        for count in range(1, 21):
+            scene.defer()
+            scene.far.wait_count(len(EARLIER) + count)
+            scene.host.process.wait_idle()  # the next one is lone only after this one's receipt
+        assert requests() == before
+        assert scene.publisher.flush() == "ok"
+        assert requests() == before + 1
 
 
 @uses_library
@@ -333,7 +332,7 @@ def test_a_signal_interrupts_receive(net):
     receiver = Receiver(net, "-1")
     for _ in range(3):
         receiver.deliver(20)
-        wait_idle(receiver.process)
+        receiver.process.wait_idle()
         receiver.process.send_signal(signal.SIGUSR1)
         assert receiver.read() == "EINTR\n"
 
