@@ -256,8 +256,8 @@ def test_the_path_and_the_names_of_a_selected_message_outlast_its_peers(page, mo
         network.kill(ended)
     network.trace = lambda origin: {"arrivals": []}
     page.wait(count(".peer.gone", 2))
-    for _ in range(3):  # each step is short enough to count as watched
-        page.run("const now = Date.now; Date.now = () => now() + 8000")
+    for _ in range(4):  # even after a stall, each step is short enough to count as watched
+        page.run("const now = Date.now; Date.now = () => now() + 6000")
         network.say("tick", seq=0)
         page.wait(count("#messages li", 2))
         network.messages.pop(0)

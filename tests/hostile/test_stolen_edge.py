@@ -156,6 +156,7 @@ def test_an_edges_oldest_idle_call_makes_way_at_the_door(fleet):
     with contextlib.ExitStack() as stack:
         link = fleet.link_as(THIEF, fleet.alpha)
         calls = [kept_call() for _ in range(EDGE_MAX - 1)]
+        fleet.alpha.process.wait_idle()  # a call becomes idle only after its answer
         before = rejected(fleet.alpha, "edge_limit")
         kept_call()
         assert rejected(fleet.alpha, "edge_limit") == before + 1
@@ -193,6 +194,7 @@ def test_a_seed_counts_an_edges_relayed_calls_but_not_those_to_it(fleet):
             tunnel.call(None)
         calls = [tunnel.call(THIEF) for _ in range(EDGE_MAX - 1)]
         assert rejected(fleet.seed, "edge_limit") == 0
+        fleet.seed.wait_idle()
         assert tunnel.dial(THIEF).ask("Get Peer List")["count"] == 1
         assert calls[0].ends()
         assert ask(tunnel.line, "Liveliness", nonce=1)["verdict"] == "ok"

@@ -23,6 +23,12 @@ def edge_address(name):
     return client.join_address(str(host), 1)
 
 
+def listed(seed):
+    """Unlike Net.listed, this includes edges."""
+    members = client.request(seed, "Get Peer List", after=0)["members"]
+    return {address for address, _, state, _ in members if state == "listed"}
+
+
 class EdgeFleet:
     def __init__(self, net, seeds=1, **settings):
         """The settings apply to all processes, and are written like seed__period="1s"."""
@@ -54,10 +60,13 @@ class EdgeFleet:
         return host.up() if up else host
 
     def settle(self, *hosts):
-        """Waits until these machines, or all, have a complete table that lists all machines."""
+        """Waits until these machines, or all, have a complete table that lists all machines.
+        Also waits until the seeds list the edges, which can be later than their links."""
         everyone = self.servers + self.edges
         for host in hosts or everyone:
             host.wait_status(values_complete=1, machines=len(everyone))
+        for seed in self.net.seeds:
+            wait_until(lambda seed=seed: {edge.address for edge in self.edges} <= listed(seed))
 
     def edge_key(self, name):
         return noise.EdgeKey(self.key, name)

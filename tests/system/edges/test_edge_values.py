@@ -57,7 +57,9 @@ def test_an_edges_daemon_writes_only_its_agents_keys_within_their_limit(net):
     assert shop.rows(">") == []
 
     reports = [(f"seedpeer.deploy.result.app{i}.shop1", "x" * 60000) for i in range(18)]
-    assert shop.put(dict(reports[:17])) == ""
+    shop.put(dict(reports[:16]))  # the server may need more than the second that this waits
+    wait_until(lambda: len(alpha.rows("seedpeer.deploy.result.>")) == 16)
+    assert shop.put(dict(reports[16:17])) == ""
     shop.fails(1, "1 MiB", "put", *reports[17])
     assert len(alpha.rows("seedpeer.deploy.result.>")) == 17
     assert alpha.status()["rejected"]["edge"] == 0

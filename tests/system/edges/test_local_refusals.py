@@ -173,7 +173,9 @@ def test_running_programs_hear_of_each_change_of_role(net):
         shop.up()
         assert caught.is_refused("peer.flush()")
         shop.wait_clients(2)
-        wait_until(lambda: idle.is_refused('peer.send("refused"), peer.flush()'))
+        for process in shop.process, idle.process:  # or the greeting may still be on its way
+            process.wait_idle()
+        assert idle.is_refused('peer.send("refused")')
         assert alpha.texts() == ["before"] * 2
 
         write_key(shop, fleet.key)

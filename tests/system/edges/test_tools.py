@@ -39,9 +39,10 @@ def refusals(fleet):
 
 
 def page(host, path):
+    """A slow round is shown before its end."""
     def ready():
         status, _, body = get(host.process, path)
-        return status == 200 and json.loads(body)
+        return status == 200 and "no answer yet" not in body and json.loads(body)
     return wait_until(ready)
 
 
@@ -109,7 +110,7 @@ def test_a_server_reports_both_its_neighbors_and_its_edges(fleet):
     assert [shown[i]["name"] for i in reported["links"]] == ["beta"]
     assert sorted(shown[i]["name"] for i in reported["edges"]) == ["shop1", "shop2"]
     assert re.search("ok +edges: 2 of 468 places", doctor(beta)[1])
-    assert alpha.status()["only_full_member"] == 0
+    alpha.wait_status(only_full_member=0)
 
 
 def test_the_map_and_the_survey_have_each_edge_on_its_server(fleet):

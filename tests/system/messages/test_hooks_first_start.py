@@ -8,6 +8,7 @@ from hook_helpers import expect, expect_only, keeper, publisher, start, stop
 from journal_host import JournalHost
 from net import wait_until
 from shifted_clock import ShiftedClock
+from timers import become_history
 
 
 def with_history(net):
@@ -21,6 +22,7 @@ def with_history(net):
 @pytest.mark.sanitize
 def test_stored_messages_are_skipped_and_counted_but_a_downtime_is_not(net):
     other = with_history(net)
+    become_history()
     peer = start(net)
     peer.wait_log("skipped 2 messages from before")
     expect_only(net, peer, other)
@@ -34,7 +36,7 @@ def test_the_start_survives_a_crash_before_the_first_neighbor(net):
     net.start_seeds(1)
     other = JournalHost(net, "other").up()
     other.send(["reboot"])
-    time.sleep(1)  # the journal's ages are not exact
+    become_history()
     other.down()
     start(net).kill()
     other.up().send(["missed"])
@@ -78,7 +80,7 @@ def test_a_wrong_date_after_a_reboot_skips_nothing_once_the_network_was_heard(ne
     stop(peer)
     reboot(net)
     publisher(net, other)("missed")
-    time.sleep(1)  # the ages are not exact
+    become_history()
     clock = ShiftedClock(net.directory)
     clock.set(date=-86400)
     expect_only(net, start(net, env=clock.env), other, "missed")
@@ -88,7 +90,7 @@ def test_the_start_survives_a_reboot_before_the_first_neighbor(net):
     net.start_seeds(1)
     other = JournalHost(net, "other").up()
     other.send(["reboot"])
-    time.sleep(1)  # the journal's ages are not exact
+    become_history()
     other.down()
     stop(start(net))
     reboot(net)
@@ -102,6 +104,7 @@ def test_the_start_survives_a_reboot_before_the_first_neighbor(net):
 
 def test_the_skipping_ends_in_a_silent_network_and_takes_the_corrected_date(net):
     other = with_history(net)
+    become_history()
     clock = ShiftedClock(net.directory)
     clock.set(date=-86400)
     peer = start(net, env=clock.env)

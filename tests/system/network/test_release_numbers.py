@@ -53,10 +53,10 @@ def test_a_daemon_states_its_number_to_seeds_and_in_links_and_calls(net, number)
         host = JournalHost(net).up()
         wait_until(lambda: stated(second_seed, "Register") == {number})
         host.run("members")
-        assert stated(second_seed, "Get Peer List") == {number}
+        wait_until(lambda: stated(second_seed, "Get Peer List") == {number})
     wait_until(lambda: stated(member, "Peer Request") == {number})
     host.run("query", "ping", "--machine=other")
-    assert number in stated(member, "Liveliness")
+    wait_until(lambda: number in stated(member, "Liveliness"))
 
 
 def test_a_daemon_states_its_number_to_the_source_of_a_file(net, number):

@@ -346,6 +346,7 @@ def test_the_asker_closes_an_idle_connection(net, open_peer):
     office = ScriptedOffice(net)
     assert sell(peer) + sell(peer) == ["ok", "ok"]
     link = office.link
+    till.process.wait_idle()
     skip(75)
     assert link.wait_end()
 
@@ -469,7 +470,7 @@ def test_with_a_key_the_office_keeps_an_idle_connection_for_150_s(net):
     office = machine(net, "office")
     skip = movable_clock(office)
     with kept(*gather(net, office)) as conn:
-        wait_until(office.status)
+        office.process.wait_idle()
         skip(11)
         with pytest.raises(TimeoutError):
             conn.recv(0.5)
