@@ -171,5 +171,5 @@ void flow_end(struct sim *s, struct waiter *w, uint32_t peer, uint8_t from)
 		.span_ms = -1,
 	};
 	if (s->peers.v[peer].node != nullptr)
-		w->pause_ms = node_edges_hold_ms(node_of(s, w), reads);
+		w->pause_ms = node_pause_ms(node_of(s, w), reads);
 }

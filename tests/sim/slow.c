@@ -137,8 +137,26 @@ static void publish(struct sim *s, uint32_t role)
 	}
 }
 
+/* Ends the slow machine's links at even distances in the stream. */
+static void relink_if_due(struct sim *s)
+{
+	const struct options *o = &s->options;
+	struct slow *w = &s->slow;
+	const struct peer *p = &s->peers.v[w->peer];
+	uint64_t part = o->messages * o->publishers / (o->relinks + 1);
+
+	if (w->relinks == o->relinks || s->traffic.n < part * (w->relinks + 1))
+		return;
+	w->relinks++;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		for (unsigned k = 0; k < 2 && (p->links & link_bit(i)) != 0;
+		     k++)
+			net_down(s, p->conn[i], k);
+}
+
 void slow_tick(struct sim *s)
 {
+	relink_if_due(s);
 	lines_tick(s);
 	for (uint32_t i = 0; i < s->traffic.roles; i++)
 		publish(s, i);

@@ -19,7 +19,7 @@ struct slow {
 	int64_t took_ms;  /* until the last delivery on a healthy machine */
 	int64_t usual_ms; /* the same without a slow machine; -1: not run */
 	int64_t alarm_ms; /* when the next alarm is due */
-	uint32_t restarts;
+	uint32_t restarts, relinks;
 	int64_t restart_ms; /* when the next one is due, or 0 */
 	double stores;      /* the size of the stream */
 };

@@ -391,7 +391,7 @@ static uint64_t drain(struct fixture *f, uint64_t *next)
 
 static bool holds(const struct fixture *f)
 {
-	return node_edges_hold_ms(f->node, false) > f->now;
+	return node_pause_ms(f->node, false) > f->now;
 }
 
 FIXTURE_TEST(an_edge_that_reads_is_sent_every_message_at_once)
@@ -529,9 +529,9 @@ FIXTURE_TEST(the_stream_waits_only_for_an_edge_that_keeps_the_high_rate)
 	assert_false(is_waited_for(f, 70));   /* 0.4 MB a second */
 	assert_false(is_waited_for(f, 13));   /* 2 MB */
 	assert_true(is_waited_for(f, 6));     /* 4.4 MB */
-	assert_compare(node_edges_hold_ms(f->node, true), >, f->now);
+	assert_compare(node_pause_ms(f->node, true), >, f->now);
 	f->node->g.overtaken = true;
-	assert_int_equal(node_edges_hold_ms(f->node, true), 0);
+	assert_int_equal(node_pause_ms(f->node, true), 0);
 	assert_true(holds(f));
 }
 

@@ -559,6 +559,90 @@ TEST(a_forwarder_that_lacks_half_a_store_waits_for_nobody)
 	fixture_free(f);
 }
 
+/* --- when the link ends ------------------------------------------------ */
+
+static bool pauses(const struct fixture *f, bool forwards)
+{
+	return node_pause_ms(f->node, forwards) > f->now;
+}
+
+TEST(a_departed_neighbor_is_waited_for_like_a_frozen_one)
+{
+	static const struct {
+		bool relayed;
+		uint64_t bytes_per_ms;
+		bool publisher, forwarder;
+	} cases[] = {
+		{ false, 32, false, false },
+		{ false, 3000, true, true },
+		{ true, 3000, true, false },
+	};
+
+	EACH_ROW (i, cases) {
+		struct fixture *f = fixture_trailing(
+			cases[i].relayed ? relayed_addr(1) : number_addr(1));
+
+		stream_to(f, LEAD_BYTES + 200000);
+		progress(f, 5000, cases[i].bytes_per_ms);
+		link_down(f, SLOW, DOWN_RESET);
+		f->now += 2900;
+		stream(f);
+		assert_int_equal(pauses(f, false), cases[i].publisher);
+		assert_int_equal(pauses(f, true), cases[i].forwarder);
+		f->now += 100;
+		stream(f);
+		assert_false(pauses(f, false));
+		assert_false(pauses(f, true));
+		fixture_free(f);
+	}
+}
+
+TEST(a_departed_neighbor_that_lacked_nothing_has_the_lead_and_a_second)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, STORE_BYTES);
+	link_down(f, HEALTHY, DOWN_RESET);
+	f->now += 900;
+	stream_to(f, STORE_BYTES + STORE_BYTES / 3);
+	assert_false(pauses(f, false));
+	stream_to(f, STORE_BYTES + LEAD_BYTES + 200000);
+	assert_true(pauses(f, false));
+	assert_true(pauses(f, true));
+	f->now += 100;
+	stream(f);
+	assert_false(pauses(f, false));
+	fixture_free(f);
+}
+
+TEST(a_congested_neighbor_or_one_without_a_store_is_not_awaited)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	link_event(f, SLOW, EV_FULL);
+	link_down(f, SLOW, DOWN_RESET);
+	f->node->n.links[HEALTHY].transient = true;
+	link_down(f, HEALTHY, DOWN_RESET);
+	stream_to(f, STORE_BYTES);
+	assert_false(pauses(f, false));
+	fixture_free(f);
+}
+
+TEST(a_neighbor_that_returns_to_an_old_backlog_trails_again)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	struct identity back = { .incarnation = 7000, .addr = relayed_addr(1) };
+
+	stream_to(f, LEAD_BYTES + 200000);
+	progress(f, 11000, 1000);
+	link_down(f, SLOW, DOWN_RESET);
+	assert_int_equal(request(f, &back), SLOW);
+	ask(f, BATCH + 1, 2 * BATCH);
+	stream(f);
+	assert_true(holds(f, false));
+	fixture_free(f);
+}
+
 /* --- when this peer is behind ------------------------------------------ */
 
 TEST(a_peer_that_trails_gives_its_parent_more_time)
