@@ -201,7 +201,8 @@ static void finish_oldest_batch(struct post_queues *all, struct post_sender *s,
 	if (!is_cancelled(q))
 		record_outcome(s, outcome, buf_said(&s->delivery.reason));
 	end_attempt(s, a);
-	if (a.failed || !is_in_step(s, &f))
+	if (a.failed || !is_in_step(s, &f) ||
+	    (s->window.must_redial && s->window.count == 0))
 		disconnect_and_reset_window(all, s);
 }
 

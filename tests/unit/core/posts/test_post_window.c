@@ -128,7 +128,9 @@ static struct post_window window_after(size_t limit, struct post_trip t,
 				       bool is_shared)
 {
 	int64_t span_ms = t.rtt_ms + 250;
-	struct post_window w = { .limit = limit, .is_shared = is_shared };
+	struct post_window w = { .limit = limit,
+				 .is_shared = is_shared,
+				 .is_tested = true };
 
 	post_window_adapt(
 		&w,
@@ -234,6 +236,7 @@ struct thin_line {
 	/* A delay beyond rtt_ms, which TCP reports as queueing. */
 	int64_t extra_ms;
 	int64_t now_ms, free_ms; /* it has sent everything at free_ms */
+	int redials;
 	int64_t busy_ms, longest_queue_ms;
 	int64_t sent_ms[POST_FLIGHTS_MAX]; /* when each flight has left it */
 };
@@ -249,6 +252,16 @@ static void send_over_line(struct thin_line *l, struct post_window *w)
 	l->longest_queue_ms = MAX(l->longest_queue_ms, l->free_ms - l->now_ms);
 	post_window_add(w, (struct post_flight){ l->now_ms, .newest = 1,
 						 .bytes = bytes });
+}
+
+/* A new connection takes the whole delay for its round trip. */
+static void redial(struct thin_line *l, struct post_window *w)
+{
+	l->rtt_ms += l->extra_ms;
+	l->extra_ms = 0;
+	l->now_ms += 8 * l->rtt_ms;
+	l->redials++;
+	post_window_reset(w);
 }
 
 static void send_backlog_until(struct thin_line *l, struct post_window *w,
@@ -267,6 +280,8 @@ static void send_backlog_until(struct thin_line *l, struct post_window *w,
 				  (struct post_trip){ l->now_ms - f.began_ms,
 						      l->rtt_ms,
 						      sent_ms - f.began_ms });
+		if (w->must_redial && w->count == 0)
+			redial(l, w);
 	}
 }
 
@@ -302,7 +317,8 @@ static int64_t busy_percent(struct thin_line *l, struct post_window *w)
 	return l->busy_ms / 100;
 }
 
-TEST(a_backlog_fills_a_route_that_has_grown_and_shrunk_again)
+/* BBR keeps the old connection slow, whatever the window allows. */
+TEST(a_longer_route_gets_one_new_connection_and_a_shorter_one_none)
 {
 	static const int64_t rows[] = { 250, 500, 5000 };
 
@@ -312,14 +328,60 @@ TEST(a_backlog_fills_a_route_that_has_grown_and_shrunk_again)
 
 		send_backlog_until(&l, &w, 5000);
 		l.extra_ms = 590;
+		send_backlog_until(&l, &w, 17000);
+		assert_int_equal(l.redials, 1);
 		send_backlog_until(&l, &w, 35000);
 		assert_compare(busy_percent(&l, &w), >, 80);
 		assert_compare(l.longest_queue_ms, <, 600);
-		l.extra_ms = 0;
+		l.rtt_ms = 10;
 		send_backlog_until(&l, &w, l.now_ms + 5000);
 		assert_compare(busy_percent(&l, &w), >, 80);
 		assert_compare(l.longest_queue_ms, <, 600);
+		assert_int_equal(l.redials, 1);
 	}
+}
+
+/* With a first limit of 0, the backlog already fills the shorter route. */
+static void check_longer_route(struct thin_line l, size_t first_limit,
+			       int64_t extra_ms)
+{
+	struct post_window w = { .limit = first_limit };
+
+	if (first_limit == 0) {
+		w.limit = POST_WINDOW_FIRST;
+		send_backlog_until(&l, &w, 20000);
+	}
+	l.extra_ms = extra_ms;
+	send_backlog_until(&l, &w, l.now_ms + 30000);
+	assert_compare(busy_percent(&l, &w), >=, 50);
+	assert_compare(l.redials, <=, 1);
+}
+
+TEST(a_backlog_fills_half_of_any_longer_route_within_30_s)
+{
+	static const int64_t rates[] = { 400, 500, 1250, 5000 };
+	static const int64_t rtts[] = { 1, 10, 40, 150, 300, 600 };
+	static const size_t limits[] = { 0, 1024, 8192, 30000, 65536 };
+
+	EACH_ROW (i, rates)
+		EACH_ROW (j, rtts) {
+			struct thin_line l = { .bytes_per_ms = rates[i],
+					       .rtt_ms = rtts[j] };
+
+			for (int64_t ms = 300; rtts[j] + ms <= 900; ms += 25)
+				EACH_ROW (k, limits)
+					check_longer_route(l, limits[k], ms);
+		}
+}
+
+TEST(a_window_empties_before_its_connection_is_replaced)
+{
+	struct post_window w = { .limit = 100000 };
+
+	post_window_add(&w, (struct post_flight){ .newest = 9, .bytes = 1 });
+	assert_true(post_window_is_open(&w));
+	w.must_redial = true;
+	assert_false(post_window_is_open(&w));
 }
 
 TEST(a_queue_on_the_line_is_not_taken_for_a_longer_route)
@@ -334,7 +396,7 @@ TEST(a_queue_on_the_line_is_not_taken_for_a_longer_route)
 		{ "beside an upload on a thin line", 32, 590, 300000, false },
 		{ "longer than any route", 5000, 1500, 300000, false },
 		{ "of a rival", 5000, 590, 300000, true },
-		{ "that does not last", 5000, 590, 9000, false },
+		{ "that does not last", 5000, 590, 5000, false },
 	};
 
 	EACH_NAMED_ROW (i, rows) {
@@ -344,9 +406,7 @@ TEST(a_queue_on_the_line_is_not_taken_for_a_longer_route)
 				       .rtt_ms = 10,
 				       .extra_ms = rows[i].extra_ms };
 
-		while (l.now_ms < rows[i].for_ms) {
-			send_backlog_until(&l, &w, l.now_ms + 1);
-			assert_int_equal(w.detour_ms, 0);
-		}
+		send_backlog_until(&l, &w, rows[i].for_ms);
+		assert_int_equal(l.redials, 0);
 	}
 }
