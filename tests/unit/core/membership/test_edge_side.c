@@ -42,6 +42,55 @@ static uint32_t renew(struct fixture *f, struct addr a)
 	return e.seed.want;
 }
 
+/* Starts an edge with three seeds, and returns its two questions in q. */
+static struct fixture *edge_started(struct question q[CONFIG_SEEDS_MAX])
+{
+	struct fixture *f = fixture_new(3);
+
+	f->values = f->edge = true;
+	fixture_renew(f, 1);
+	start(f);
+	assert_int_equal(questions(f, q), 2);
+	assert_int_equal(q[0].question, ASK_LIST);
+	assert_int_equal(q[1].question, ASK_REGISTER);
+	return f;
+}
+
+TEST(a_new_edge_links_while_it_registers_with_a_majority)
+{
+	struct addr peers[] = { relayed_addr(1), number_addr(2),
+				number_addr(3) };
+	struct question q[CONFIG_SEEDS_MAX];
+	struct fixture *f = edge_started(q);
+	struct effect dial;
+
+	seed_lists(f, q[0], peers, 3);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.seed, q[0].seed);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);
+	dial = *effect_one(f, EF_DIAL);
+	assert_true(addr_equal(&dial.dial.to, &peers[1]));
+	accept_dial(f, dial);
+	seed_lists(f, q[1], peers, 3);
+	assert_int_equal(effect_count(f, EF_JOINED), 0);
+	seed_lists(f, (struct question){ q[0].seed, ASK_REGISTER }, peers, 3);
+	assert_int_equal(effect_one(f, EF_JOINED)->joined.answered, 2);
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	assert_int_equal(node_neighbor_count(f->node), 1);
+	fixture_free(f);
+}
+
+TEST(a_new_edge_replaces_a_seed_that_gives_no_preview)
+{
+	struct question q[CONFIG_SEEDS_MAX];
+	struct fixture *f = edge_started(q);
+
+	seed_silent(f, q[0]);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.seed,
+			 3 - q[0].seed - q[1].seed);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);
+	fixture_free(f);
+}
+
 TEST(an_edge_with_a_direct_link_never_rotates)
 {
 	struct fixture *f = edge_linked_to(number_addr(1));
