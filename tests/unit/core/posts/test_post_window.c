@@ -374,6 +374,17 @@ TEST(a_backlog_fills_half_of_any_longer_route_within_30_s)
 		}
 }
 
+TEST(a_post_that_cannot_be_halved_does_not_hold_the_window_down)
+{
+	struct post_window w = { .limit = POST_WINDOW_FIRST };
+	struct post_trip t = { 300, 150, 150 };
+
+	post_window_adapt(&w, 6000, t);
+	assert_int_equal(w.limit, 3000);
+	post_window_adapt(&w, 6000, t);
+	assert_int_equal(w.limit, 9024);
+}
+
 TEST(a_window_empties_before_its_connection_is_replaced)
 {
 	struct post_window w = { .limit = 100000 };
