@@ -494,11 +494,26 @@ TEST(a_neighbor_that_fetches_from_far_back_is_waited_for)
 	announce(f, SLOW, 1, 500);
 	stream_to(f, LEAD_BYTES + 900000);
 	assert_true(holds(f, false));
-	ask(f, 1500, 1510);
+	ask(f, 1500, 1510); /* it still awaits those before */
+	assert_true(holds(f, false));
+	announce(f, SLOW, 1, 1510);
 	assert_false(holds(f, false));
-	ask(f, newest - 10, newest);
+	announce(f, SLOW, 1, newest - 10);
 	link_event(f, SLOW, EV_DRAINED);
 	assert_int_equal(node_trailing(f->node), 0);
+	fixture_free(f);
+}
+
+TEST(requests_show_the_position_of_a_neighbor_that_has_announced_none)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, LEAD_BYTES + 200000);
+	ask(f, 1, 10);
+	stream(f);
+	assert_true(holds(f, false));
+	ask(f, 1500, 1510);
+	assert_false(holds(f, false));
 	fixture_free(f);
 }
 
