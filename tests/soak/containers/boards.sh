@@ -31,20 +31,30 @@ offer_later() {
 BOARD_STATE='{ dpkg -s seedpeer; sha256sum /usr/bin/seedpeer-*
 	systemctl show -P MainPID seedpeer-peer@any seedpeer-deploy; }'
 
-# harms_nothing PATTERN SOURCE: a push to beta fails with this error.
-harms_nothing() {
-	on beta "$BOARD_STATE >before"
-	fails_with "$1" push upgrade.target "$2" --machine beta
-	on beta "$BOARD_STATE | diff before -; seedpeer-peer query ping --all --expect 2"
+# A rollback installs the saved package, which lacks /etc, and so restarts the daemons.
+RESTORED_STATE='{ dpkg -s seedpeer | sed "s/ obsolete$//" | sort
+	sha256sum /usr/bin/seedpeer-* /etc/logrotate.d/seedpeer /etc/seedpeer/config.ini; }'
+
+# keeps STATE PATTERN COMMAND...: it fails with this error, and beta's state stays the same.
+keeps() {
+	on beta "$1 >before"
+	fails_with "${@:2}"
+	on beta "$1 | diff before -; seedpeer-peer query ping --all --expect 2"
 }
+
+# harms_nothing PATTERN SOURCE: a push to beta fails with this error.
+harms_nothing() { keeps "$BOARD_STATE" "$1" push upgrade.target "$2" --machine beta; }
 
 # push_wrong_packages PACKAGE_FOR_I386: a single file is refused by its own preinst.
 push_wrong_packages() {
-	local board=$1
+	local board=$1 wrong='packages/seedpeer_*_amd64.deb'
 	offer_later "$package" +1
 	copy_upgrade_target
 	harms_nothing 'prepare: .*_i386.deb' packages
-	harms_nothing 'reload: .*cannot run here' 'packages/seedpeer_*_amd64.deb'
+	on alpha "scp ~ann/$wrong beta:wrong.deb"
+	keeps "$BOARD_STATE" 'cannot run here' as_root 'dpkg -i wrong.deb' beta
+	keeps "$RESTORED_STATE" 'reload: .*cannot run here.*; restored' \
+		push upgrade.target "$wrong" --machine beta
 	offer_later "$board" +1
 	offer_later "$board" +2
 	harms_nothing 'prepare: .*mv: target' packages
@@ -69,6 +79,6 @@ boards() {
 	push upgrade.target packages --batch 1
 	eventually has_version alpha "$version+1" deploy peer@any
 	eventually has_version beta "$version+1" deploy peer@any
-	on beta 'dpkg -s seedpeer | grep -x "Architecture: i386"'
+	on beta 'dpkg -s seedpeer | grep -x "Architecture: i386"; ! dpkg -s seedpeer | grep " obsolete$"'
 	eventually as_ann 'seedpeer-deploy check'
 }
