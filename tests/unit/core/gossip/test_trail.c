@@ -517,6 +517,23 @@ TEST(requests_show_the_position_of_a_neighbor_that_has_announced_none)
 	fixture_free(f);
 }
 
+TEST(a_neighbor_with_several_sources_is_waited_for_while_it_fills_a_hole)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, 2 * LEAD_BYTES);
+	ask(f, 1, 10);
+	progress(f, 0, 0);
+	announce(f, SLOW, 1, 2000); /* other links have brought these */
+	progress(f, 5000, 300);
+	stream(f);
+	assert_true(holds(f, false));
+	progress(f, 3100, 0);
+	stream(f);
+	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
 TEST(other_traffic_does_not_keep_the_lag_of_an_idle_run_alive)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
