@@ -523,6 +523,15 @@ static bool is_waited_for(struct fixture *f, unsigned batches)
 	return holds(f);
 }
 
+FIXTURE_TEST(the_stream_does_not_wait_for_an_edge_whose_link_has_ended)
+{
+	edge_up(f, 1);
+	link_down(f, EDGE, DOWN_RESET);
+	while (f->node->g.store.arrived_bytes < STORE_BYTES)
+		stream(f);
+	assert_false(holds(f));
+}
+
 FIXTURE_TEST(the_stream_waits_only_for_an_edge_that_keeps_the_high_rate)
 {
 	assert_false(is_waited_for(f, 1000)); /* frozen */

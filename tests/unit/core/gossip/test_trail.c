@@ -517,6 +517,20 @@ TEST(requests_show_the_position_of_a_neighbor_that_has_announced_none)
 	fixture_free(f);
 }
 
+TEST(requests_show_the_position_once_the_announced_one_is_evicted)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, LEAD_BYTES);
+	ask(f, 1, 10);
+	announce(f, SLOW, 1, 10);
+	stream_to(f, STORE_BYTES + LEAD_BYTES);
+	assert_true(holds(f, false));
+	ask(f, newest - 10, newest);
+	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
 TEST(a_neighbor_with_several_sources_is_waited_for_while_it_fills_a_hole)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
@@ -641,9 +655,44 @@ TEST(a_departed_neighbor_that_lacked_nothing_has_the_lead_and_a_second)
 	stream_to(f, STORE_BYTES + LEAD_BYTES + 200000);
 	assert_true(pauses(f, false));
 	assert_true(pauses(f, true));
+	assert_compare(node_pause_ms(f->node, true), <,
+		       node_pause_ms(f->node, false));
 	f->now += 100;
 	stream(f);
 	assert_false(pauses(f, false));
+	fixture_free(f);
+}
+
+TEST(each_departed_neighbor_keeps_its_own_position)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, STORE_BYTES);
+	progress(f, 0, 0);
+	stream_to(f, STORE_BYTES + STORE_BYTES / 4);
+	link_down(f, SLOW, DOWN_RESET);
+	link_down(f, HEALTHY, DOWN_RESET);
+	stream(f);
+	assert_false(pauses(f, false));
+	stream_to(f, STORE_BYTES + LEAD_BYTES + 200000);
+	assert_true(pauses(f, false));
+	fixture_free(f);
+}
+
+TEST(old_history_makes_no_link_trail_unless_a_slow_neighbor_is_awaited)
+{
+	struct fixture *f = fixture_trailing(number_addr(1));
+	struct identity back = { .incarnation = 7000, .addr = relayed_addr(1) };
+
+	stream_to(f, LEAD_BYTES + 200000);
+	link_down(f, SLOW, DOWN_RESET);
+	f->now += 11000;
+	assert_int_equal(request(f, &back), SLOW);
+	ask(f, 1, 10);
+	assert_int_equal(node_trailing(f->node), 0);
+	link_down(f, HEALTHY, DOWN_RESET);
+	ask(f, 11, 20);
+	assert_int_equal(node_trailing(f->node), 0);
 	fixture_free(f);
 }
 
