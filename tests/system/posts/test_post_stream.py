@@ -6,6 +6,7 @@ import resource
 import signal
 import time
 
+import client
 import noise
 import pytest
 import relayed
@@ -136,12 +137,12 @@ def backlog(net):
 
 
 @pytest.fixture
-def full_line(net):
-    """Like `backlog`, but TCP seems to see 150 ms of queueing."""
+def full_line(net, request):
+    """Like `backlog`, but TCP seems to see 150 ms of queueing. A parameter replaces the posts."""
     net.start_seeds(1)
     shop, office = gather(net, machine(net, "shop"), machine(net, "office"))
     switch_off(net, office)
-    post(shop, BACKLOG)
+    post(shop, getattr(request, "param", BACKLOG))
     shop.down()
     shop.env = {**preloaded("distance_shim", shop.directory), "ROUND_TRIP_MS": "150"}
     with FakeOffice(office.listen) as fake:
@@ -169,17 +170,22 @@ def test_a_later_backlog_does_not_take_queueing_for_distance(full_line):
     assert len(batches[1].marks) < len(batches[0].marks) / 2
 
 
-def test_a_lone_backlog_repeats_nothing_after_its_route_has_grown(full_line):
+@pytest.mark.slow
+@pytest.mark.parametrize("full_line", [bulk(800, 1000)], indirect=True, ids=["small"])
+def test_a_lone_backlog_dials_again_and_repeats_nothing_after_its_route_has_grown(full_line):
     """The invariants check that its own round trip excludes the delay that its window ignores."""
-    _, office = full_line
-    conn = office.accept()
-    batches = [read_batch(conn)]
-    for delay in 0, 1, 1, 1, 1, 1, 1:
-        time.sleep(delay)
-        send(conn, batches[-1].marks[-1])
-        batches.append(read_batch(conn))
-    marks = [mark for batch in batches for mark in batch.marks]
-    assert len(set(marks)) == len(marks)
+    shop, office = full_line
+    conn, answered = office.accept(), 0
+    earlier = shop.process.synced_log()
+    with pytest.raises(client.Ended):
+        for _ in range(30):
+            batch = read_batch(conn)
+            assert batch.after == answered
+            time.sleep(1)  # the window then falls below 2 KiB, and ignores the delay
+            send(conn, batch.marks[-1])
+            answered += len(batch.marks)
+    assert read_batch(office.accept()).after == answered
+    assert shop.process.synced_log().count("waits for") == earlier.count("waits for")
 
 
 def test_a_backlog_arrives_whole_after_a_namesake_ends_its_connection(net):

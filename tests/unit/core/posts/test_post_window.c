@@ -385,6 +385,35 @@ TEST(a_post_that_cannot_be_halved_does_not_hold_the_window_down)
 	assert_int_equal(w.limit, 9024);
 }
 
+TEST(a_new_connection_is_tested_again_unless_it_shares_the_link)
+{
+	struct post_window lone = { .limit = 8192, .is_tested = true }, shared;
+	struct post_trip t = { 300, 150, 150 };
+
+	post_window_reset(&lone);
+	shared = lone;
+	shared.is_shared = true;
+	post_window_adapt(&lone, 6000, t);
+	post_window_adapt(&shared, 6000, t);
+	assert_int_equal(lone.limit, 3000);
+	assert_int_equal(shared.limit, 9024);
+}
+
+TEST(answers_that_overlap_do_not_make_a_delay_last_longer)
+{
+	struct post_window w = { .limit = 65536,
+				 .count = 9,
+				 .foreign_ms = 590 };
+	struct post_trip t = { 600, 10, 590 };
+
+	for (int i = 0; i < 80; i++) /* ten in each round trip, so 4.8 s */
+		post_window_adapt(&w, 65536, t);
+	assert_false(w.must_redial);
+	for (int i = 0; i < 10; i++)
+		post_window_adapt(&w, 65536, t);
+	assert_true(w.must_redial);
+}
+
 TEST(a_window_empties_before_its_connection_is_replaced)
 {
 	struct post_window w = { .limit = 100000 };
