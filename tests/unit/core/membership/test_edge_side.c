@@ -91,6 +91,60 @@ TEST(a_new_edge_replaces_a_seed_that_gives_no_preview)
 	fixture_free(f);
 }
 
+TEST(a_preview_follows_its_seed_through_a_reload)
+{
+	struct question q[CONFIG_SEEDS_MAX];
+	struct fixture *f = edge_started(q);
+	struct config next;
+
+	for (unsigned i = 0; i < 3; i++)
+		f->config.seeds[i].port = (uint16_t)(i + 1);
+	next = f->config;
+	next.seeds[q[0].seed] = f->config.seeds[q[1].seed];
+	next.seeds[q[1].seed] = f->config.seeds[q[0].seed];
+	step(f, &(struct event){ .kind = EV_CONFIG, .config = &next });
+	seed_lists(f, (struct question){ q[1].seed, ASK_LIST }, nullptr, 0);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.seed, q[1].seed);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);
+	fixture_free(f);
+}
+
+/* A refusal without peers is followed by a question for the list. */
+TEST(a_seed_that_refuses_a_new_edge_gives_no_second_preview)
+{
+	struct fixture *f = edge_new();
+	struct msg_peer_list refusal = { .count = 1, .registered = true };
+
+	start(f);
+	seed_lists(f, (struct question){ 0, ASK_LIST }, nullptr, 0);
+	step(f, &(struct event){ .kind = EV_SEED,
+				 .seed = { .question = ASK_REGISTER,
+					   .answered = true,
+					   .list = &refusal } });
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_LIST);
+	seed_lists(f, (struct question){ 0, ASK_LIST }, nullptr, 0);
+	assert_int_equal(effect_count(f, EF_SEED), 0);
+	assert_int_equal(effect_count(f, EF_JOINED), 1);
+	fixture_free(f);
+}
+
+TEST(an_edge_needs_no_preview_with_a_known_peer_or_after_its_first_round)
+{
+	struct fixture *f = edge_new();
+	struct addr known = number_addr(1);
+
+	known_note(&f->node->m.known, &known, true);
+	start(f);
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);
+
+	fixture_renew(f, 1);
+	start(f);
+	seed_silent(f, (struct question){ 0, ASK_LIST });
+	assert_true(tick_until(f, EF_SEED, 70000));
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);
+	fixture_free(f);
+}
+
 TEST(an_edge_with_a_direct_link_never_rotates)
 {
 	struct fixture *f = edge_linked_to(number_addr(1));
