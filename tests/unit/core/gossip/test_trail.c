@@ -548,6 +548,23 @@ TEST(a_neighbor_with_several_sources_is_waited_for_while_it_fills_a_hole)
 	fixture_free(f);
 }
 
+TEST(bytes_that_are_sent_and_then_announced_count_once)
+{
+	struct fixture *f = fixture_feeding(number_addr(1));
+
+	stream_to(f, 2 * LEAD_BYTES);
+	ask(f, 1, 10);
+	progress(f, 0, 0);
+	progress(f, 2000, 200);
+	announce(f, SLOW, 1, 300);
+	stream(f);
+	assert_true(holds(f, false));
+	progress(f, 1500, 0);
+	stream(f);
+	assert_false(holds(f, false));
+	fixture_free(f);
+}
+
 TEST(other_traffic_does_not_keep_the_lag_of_an_idle_run_alive)
 {
 	struct fixture *f = fixture_feeding(number_addr(1));
