@@ -14,6 +14,7 @@ from local_host import KEY, LocalHost
 from net import PEER, free_port, wait_until
 from proxy import Proxy
 from relayed import ADDRESS, listen, machine, start_seeds, tell
+from timers import DIALED
 
 HOUR = 3600
 RARE = {"liveness.interval": "1h", "liveness.timeout": "3h", "liveness.busy_interval": "1h"}
@@ -163,7 +164,7 @@ def test_a_link_that_answers_spares_the_tunnel_its_pings(net):
             contextlib.closing(Proxy(net.host)) as to_server:
         port = free_port(net.host)
         to_seed.target, to_server.target = net.seeds[0], join_address(net.host, port)
-        machine(net, "server", "no", {"peer.advertise": to_server.address}, port=port)
+        machine(net, "server", "no", {"peer.advertise": to_server.address, **DIALED}, port=port)
         wait_until(net.known)
         net.config.write_text(net.config.read_text().replace(to_seed.target, to_seed.address))
         shop = machine(net, "shop", wait=True,

@@ -27,10 +27,10 @@ class RebootingMachine:
                          "hooks.lost": "sh hook", "hooks.timeout": "1h", **settings}
         (net.directory / "hook").write_text(HOOK)
         (net.directory / "ran").touch()
-        self.boot()
+        self.boot(wait=True)  # the hook would skip a message from before its first start
 
-    def boot(self):
-        self.peer = self.net.peer(settings=self.settings, expect=None)
+    def boot(self, wait=False):
+        self.peer = self.net.peer(settings=self.settings, expect=None, wait=wait)
 
     def ran(self):
         return (self.net.directory / "ran").read_text().split()
