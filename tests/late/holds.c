@@ -17,11 +17,13 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define LOOK_MS 10
 #define HOLD(name) hold("hold " name, "held " name)
 
+WRAP(chmod);
 WRAP(control_begin);
 WRAP(rpc_post);
 WRAP(storage_fsync_path);
@@ -46,6 +48,14 @@ struct control *__wrap_control_begin(const struct control_config *config,
 {
 	HOLD("before the control socket");
 	return __real_control_begin(config, log);
+}
+
+/* The socket for clients exists, but admits only the daemon's own user. */
+int __wrap_chmod(const char *path, mode_t mode)
+{
+	if (strstr(path, "/local-") != nullptr)
+		HOLD("before the mode of the clients' socket");
+	return __real_chmod(path, mode);
 }
 
 /* The call's posts have their times and are synced, but the caller still waits

@@ -16,7 +16,7 @@ import client
 import pytest
 from local_host import KEY
 from machine_helpers import AS_NOBODY, machine, needs_root
-from net import BIN, PEER, SLOW, wait_until
+from net import BIN, PEER, SLOW, holds, wait_until
 from procfs import descriptors
 from value_host import Session, ValueHost, base64_of, record, short_path, single
 
@@ -217,11 +217,12 @@ class Service(ValueHost):
     def as_user(self, user, group=GROUP):
         return ["setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups"]
 
-    def up(self):
+    def up(self, wait=True):
         self.process = self.start([*self.as_user(SERVICE), "sh", "-c", 'umask 027; exec "$@"', "-",
                                    "./peer", "--log-dir", "state"], "daemon")
         self.process.log_path = self.top / "state" / "clients" / f"output_{self.port}.log"
-        wait_until(lambda: self.run("--values").returncode == 0, 30, "the daemon answers")
+        if wait:
+            wait_until(lambda: self.run("--values").returncode == 0, 30, "the daemon answers")
         return self
 
     def nobody(self, *options, user=AS_NOBODY):
@@ -311,6 +312,22 @@ def test_a_reader_refuses_a_daemon_without_a_key(service):
     service.set(security__key_file=service.top / "key")
     assert service.nobody("--get", "flags.dark") == (69, "")
     assert "without a key" in service.said
+
+
+@needs_root
+def test_a_member_of_the_group_waits_for_a_socket_that_lacks_its_mode(service):
+    service.down()
+    service.set(control__readable_keys="")
+    os.chown(service.top, SERVICE, GROUP)  # for the hold point's file
+    with service.held("before the mode of the clients' socket") as reached:
+        service.up(wait=False)
+        reached()
+        assert stat.S_IMODE(service.socket.stat().st_mode) & 0o077 == 0
+        member = service.start([*service.as_user(4711), "./peer", "--get", "db.password", "--wait",
+                                str(30 * SLOW)], "member")
+        holds(member.running, 1)
+    assert (member.wait(), member.out()) == (0, b"secret")
+    assert service.nobody("--get", "db.password")[0] != 0 and "denied" in service.said
 
 
 @needs_root
