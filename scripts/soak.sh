@@ -236,7 +236,7 @@ late() {
 	stage 'nginx' unpack_nginx
 	stage 'promtool' unpack_promtool
 	PATH=$PATH:$PWD/build/nginx/usr/sbin stage 'process tests with late programs' with_hosts \
-		processes gcc --late tests/{system,hostile,compat,browser} -n $((WORKERS * 5))
+		processes gcc --late tests/{system,hostile,compat,browser} -n $((WORKERS * 3))
 }
 
 # The tests run unchanged, in the source tree of the release. Its plugin chooses

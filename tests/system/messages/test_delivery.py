@@ -204,10 +204,18 @@ def test_new_readers_report_no_gap_for_evicted_history(net):
 def test_daemon_trims_its_store_only_if_history_is_set(net, seed):
     keeping, trimming = net.peer(), net.peer(settings={"gossip.history": "3M"})
     net.wait_connected([keeping, trimming])
-    for count in BURST, 2 * BURST:
-        assert net.send(padded(BURST)).returncode == 0
-        wait_until(lambda: all(d.status()["delivered"] == count for d in (keeping, trimming)))
-    assert trimming.status()["store_messages"] < keeping.status()["store_messages"] == 2 * BURST
+    sent = 0
+
+    def has_trimmed_after(count):
+        nonlocal sent
+        assert net.send(padded(count)).returncode == 0
+        sent += count
+        wait_until(lambda: all(d.status()["delivered"] == sent for d in (keeping, trimming)))
+        assert keeping.status()["store_messages"] == sent
+        return trimming.status()["store_messages"] < sent
+
+    has_trimmed_after(2 * BURST)
+    wait_until(lambda: has_trimmed_after(1), what="a new message evicts the settled ones")
 
 
 # --- slow readers

@@ -28,11 +28,13 @@ def open_line(seed, keep, **fields):
 
 
 def calls(seed, keep, count):
-    """The handshakes come first, because a call rings for only 15 s."""
-    verdicts = []
-    for call in [keep(client.Conn(seed.address)) for _ in range(count)]:
-        call.send_bytes(client.frame({"type": "Connect", "address": ADDRESS}))
-        verdicts.append(call.recv()["verdict"])
+    """A call rings for only 15 s. So the handshakes come first, and all but the last call are
+    made at once."""
+    conns, verdicts = [keep(client.Conn(seed.address)) for _ in range(count)], []
+    for group in conns[:-1], conns[-1:]:
+        for call in group:
+            call.send_bytes(client.frame({"type": "Connect", "address": ADDRESS}))
+        verdicts += [call.recv()["verdict"] for call in group]
     return verdicts
 
 
