@@ -13,7 +13,9 @@ from subprocess import PIPE
 import client
 import pytest
 from deadlines import run_briefly
+from late import held
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
+from local_host import KEY
 from net import PEER, SLOW, wait_until
 from timers import SlowClock
 
@@ -287,6 +289,19 @@ def public():
         os.chmod(name, 0o755)
         shutil.copy(PEER, name)
         yield Path(name)
+
+
+@pytest.mark.parametrize("settings, mode", [
+    ({}, 0o700), ({"control.clients": "group"}, 0o750), ({"control.clients": "all"}, 0o755),
+    ({"control.readable_keys": "flags.>"}, 0o755),
+    ({"control.readable_keys": "flags.>", "control.clients": "no"}, 0o700)])
+def test_a_new_directory_admits_the_clients_before_it_has_sockets(net, settings, mode):
+    net.set_key(KEY)
+    net.set_up(1)
+    with held(net.directory, "before the control socket") as reached:
+        net.peer(settings={"control.directory": "run", **settings})
+        reached()
+        assert (net.directory / "run").stat().st_mode & 0o777 == mode
 
 
 @pytest.mark.parametrize("clients, mode, admitted", [
