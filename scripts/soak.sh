@@ -236,7 +236,9 @@ late() {
 	stage 'nginx' unpack_nginx
 	stage 'promtool' unpack_promtool
 	PATH=$PATH:$PWD/build/nginx/usr/sbin stage 'process tests with late programs' with_hosts \
-		processes gcc --late tests/{system,hostile,compat,browser} -n $((WORKERS * 3))
+		processes gcc --late tests/{system,hostile,compat} -n $((WORKERS * 3))
+	stage 'the page with late programs' with_hosts \
+		processes gcc --late tests/browser -n "$(nproc)"
 }
 
 # The tests run unchanged, in the source tree of the release. Its plugin chooses

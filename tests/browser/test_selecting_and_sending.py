@@ -69,6 +69,7 @@ def test_a_message_and_a_problem_replace_each_other(page, mock):
 
 def test_what_is_typed_during_a_slow_send_stays(page, mock):
     network = opened(page, mock)
+    page.run(CATCH_TIMEOUTS)
     network.may_publish.clear()
     page.say("first")
     page.press("second", "ENTER")

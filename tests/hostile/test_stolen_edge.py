@@ -306,6 +306,11 @@ class Flood(contextlib.ExitStack):
             if request:
                 send(conn, *request, **fields)
 
+    def call_at_once(self):
+        """On a busy machine, a round's calls end before the seed's limit is reached."""
+        for _ in range(EDGE_MAX + 1):
+            self.open(self, self.fleet.seed.address, "Connect", address=self.fleet.alpha.listen)
+
     def report(self):
         key = f"seedpeer.deploy.machine.{THIEF}".encode()
         for number in range(20 * self.rounds + 1, 20 * self.rounds + 21):
@@ -333,6 +338,7 @@ def test_other_edges_are_served_while_one_floods(fleet):
     film = upload(fleet, "film", File())
     with Flood(fleet, film) as flood:
         wait_until(lambda: flood.rounds >= 5)
+        flood.call_at_once()
         alpha.put({"tea": "260"})
         shop.wait_values({"tea": "260"})
         release = upload(fleet, "release", File())
