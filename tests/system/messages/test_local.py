@@ -306,7 +306,7 @@ def test_a_new_directory_admits_the_clients_before_it_has_sockets(net, settings,
 
 @pytest.mark.parametrize("clients, mode, admitted", [
     ("auto", 0o2750, ["member"]), ("user", 0o2750, []), ("group", 0o2700, ["member"]),
-    ("all", 0o700, ["member", "stranger"])])
+    ("all", 0o700, ["member", "stranger"]), ("all", 0o2750, ["member", "stranger"])])
 @pytest.mark.root
 def test_the_socket_admits_users_that_cannot_read_the_key(public, net, clients, mode, admitted):
     group = grp.getgrnam("users").gr_gid
