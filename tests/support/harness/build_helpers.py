@@ -7,7 +7,6 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import late
 import net as daemons
 import pytest
 from net import BIN, SLOW
@@ -35,7 +34,7 @@ def make(tmp_path, *words, **variables):
     done = subprocess.run(["make", "-s", "-C", ROOT, "-o", "all", *words,
                            *(f"{k}={v}" for k, v in given.items())],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=500 * SLOW * late.stretch(), env=daemons.environment())
+                          timeout=500 * SLOW, env=daemons.environment())
     assert done.returncode == 0, done.stdout
     return done.stdout
 
